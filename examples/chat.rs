@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
-use waxwing::client::{Client, Confirm, Event, Options, Outcome, Publish};
+use waxwing::client::{Confirm, Connection, Options, Update};
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
@@ -25,65 +25,43 @@ async fn main() -> anyhow::Result<()> {
 }
 
 async fn chat(name: &str, room: &str, addresses: &[String]) -> anyhow::Result<()> {
-    let (client, mut events) = Client::connect(Options::new(addresses)).await?;
-    client.subscribe([room], None::<String>).await?;
-    println!("in {room} on {}", client.node().unwrap_or_default());
+    let waxwing = Connection::open(Options::new(addresses)).await?;
+    let mut updates = waxwing.subscribe(room).await?;
+    println!("in {room} on {}", waxwing.node().unwrap_or_default());
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     loop {
         tokio::select! {
             line = lines.next_line() => {
                 let Some(line) = line? else { break };
-                let headers = [("from", name)];
-                let publish = Publish::new(room, line.as_bytes()).headers(&headers).confirm(Confirm::Node);
-                // The client never repeats a publish. The user decides what to do after an unknown
-                // outcome.
-                match client.publish(publish).await {
-                    Ok(Outcome::Unknown) => println!("* may not have been sent: {line}"),
-                    Ok(_) => {}
-                    Err(err) => println!("* not sent: {err}"),
+                if let Err(error) = waxwing.publish(room, line).headers(&[("from", name)]).await {
+                    println!("* {error}");
                 }
             }
-            event = events.next() => match event.context("the client was closed")? {
-                Event::Messages(batch) => for message in batch.messages() {
-                    let from = message.headers().find(|(name, _)| *name == "from").map_or("?", |(_, from)| from);
-                    println!("{from}: {}", String::from_utf8_lossy(message.payload()));
-                },
-                Event::Gap(gap) => {
-                    let count = gap.missing.map_or("some".to_owned(), |missing| missing.to_string());
-                    let origin = gap.origin.as_deref().unwrap_or("any node");
-                    let lost = if gap.certain { "lost" } else { "may be lost" };
-                    println!("* {count} messages from {origin} {lost}: {}", gap.reason);
+            update = updates.next() => match update.context("the connection is closed")?? {
+                Update::Message(message) => {
+                    let from = message.headers().find(|(name, _)| *name == "from");
+                    println!("{}: {}", from.map_or("?", |(_, from)| from), message.text());
                 }
-                other => println!("* {other:?}"),
+                Update::Gap(gap) => println!("* messages may be missing: {}", gap.reason),
+                _ => {}
             },
         }
     }
-    client.close().await;
-    Ok(())
+    Ok(waxwing.close().await?)
 }
 
 async fn smoke(subscribe_address: &str, publish_address: &str) -> anyhow::Result<()> {
-    let (subscriber, mut events) = Client::connect(Options::new([subscribe_address])).await?;
-    let (publisher, _) = Client::connect(Options::new([publish_address])).await?;
-    let topic = format!("smoke:{}", subscriber.session_id());
-    subscriber.subscribe([&topic], None::<String>).await?;
-    let publish = Publish::new(&topic, b"hello").confirm(Confirm::Cluster);
-    let Outcome::Confirmed(published) = publisher.publish(publish).await? else {
-        bail!("the publish was not confirmed");
-    };
-    ensure!(
-        published.subscriptions == 1,
-        "expected one subscription, got {}",
-        published.subscriptions
-    );
-    let event = tokio::time::timeout(Duration::from_secs(5), events.next()).await?;
-    let Some(Event::Messages(batch)) = event else { bail!("expected a message, got {event:?}") };
-    let payloads: Vec<_> = batch.messages().map(|message| message.payload()).collect();
-    ensure!(payloads == [b"hello"], "expected \"hello\", got {payloads:?}");
-    ensure!(
-        subscriber.close().await && publisher.close().await,
-        "can't close both clients cleanly"
-    );
+    let subscriber = Connection::open(Options::new([subscribe_address])).await?;
+    let publisher = Connection::open(Options::new([publish_address])).await?;
+    let topic = format!("smoke:{}", std::process::id());
+    let mut updates = subscriber.subscribe(&topic).await?;
+    let published = publisher.publish(&topic, "hello").confirm(Confirm::Cluster).await?;
+    ensure!(published.subscriptions == 1, "expected one subscription: {published:?}");
+    let update = tokio::time::timeout(Duration::from_secs(5), updates.next()).await?;
+    let is_hello = matches!(&update, Some(Ok(Update::Message(it))) if it.text() == "hello");
+    ensure!(is_hello, "expected \"hello\", got {update:?}");
+    subscriber.close().await?;
+    publisher.close().await?;
     println!("ok");
     Ok(())
 }

@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use waxwing::client::{Changes, Client, Event, Events, Options, Roster, Track, Untrack};
+use waxwing::client::{Connection, Options, Room, Update};
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
@@ -26,101 +26,60 @@ async fn main() -> anyhow::Result<()> {
     }
 }
 
-async fn show_room(name: &str, room: &str, addresses: &[String]) -> anyhow::Result<()> {
-    let (client, mut events) = Client::connect(Options::new(addresses)).await?;
+async fn show_room(name: &str, topic: &str, addresses: &[String]) -> anyhow::Result<()> {
+    let waxwing = Connection::open(Options::new(addresses)).await?;
     // The client keeps both presences listed. If its node fails, it continues on another one, and
     // watchers see no change.
-    for tab in ["tab1", "tab2"] {
-        let meta = format!("{{\"tab\":\"{tab}\"}}");
-        client.track(Track::new(room, name).id(tab).meta(meta)).await?;
-    }
-    client.watch(room).await?;
-    let mut roster = Roster::new();
+    let _other_tab = waxwing.track(topic, name).id("tab1").await?;
+    let mut room = waxwing.join(topic, name).id("tab2").await?;
+    room.people().iter().for_each(|person| println!("+ {}", person.key));
     loop {
-        let event = tokio::select! {
-            event = events.next() => event.context("the client was closed")?,
-            _ = tokio::signal::ctrl_c() => break,
-        };
-        match event {
-            Event::Presence(event) => show(&roster.apply(event)),
-            other => println!("* {other:?}"),
+        tokio::select! {
+            change = next_change(&mut room) => println!("{}", change?),
+            _ = tokio::signal::ctrl_c() => return Ok(waxwing.close().await?),
         }
     }
-    client.close().await;
-    Ok(())
 }
 
-fn show(changes: &Changes) {
-    for entry in &changes.leaves {
-        let last = if entry.last_of_key { ", the last presence of this person" } else { "" };
-        println!("- {} {}{last}", entry.key, entry.id);
-    }
-    for entry in &changes.joins {
-        println!("+ {} {} {}", entry.key, entry.id, String::from_utf8_lossy(&entry.meta));
-    }
-    for (_, entry) in &changes.updates {
-        println!("~ {} {} {}", entry.key, entry.id, String::from_utf8_lossy(&entry.meta));
-    }
+async fn next_change(room: &mut Room) -> anyhow::Result<String> {
+    Ok(match room.next().await.context("the connection is closed")?? {
+        Update::Joined(person) => format!("+ {}", person.key),
+        Update::Changed(person) => format!("~ {}, tabs: {}", person.key, person.presences.len()),
+        Update::Left(person) => format!("- {}", person.key),
+        other => format!("* {other:?}"),
+    })
 }
 
 async fn smoke(watcher_address: &str, other_address: &str) -> anyhow::Result<()> {
-    let (watcher, events) = Client::connect(Options::new([watcher_address])).await?;
-    let (first, _) = Client::connect(Options::new([other_address])).await?;
-    let (second, _) = Client::connect(Options::new([watcher_address])).await?;
-    let room = format!("smoke:{}", watcher.session_id());
-    watcher.watch(&*room).await?;
-    let mut observer = Observer { events, roster: Roster::new() };
-    let tab = |id: &str, device: &str| {
-        Track::new(&*room, "alice").id(id).meta(format!("{{\"device\":\"{device}\"}}"))
+    let watcher = Connection::open(Options::new([watcher_address])).await?;
+    let first = Connection::open(Options::new([other_address])).await?;
+    let second = Connection::open(Options::new([watcher_address])).await?;
+    let topic = format!("smoke:{}", std::process::id());
+    let mut room = watcher.watch(&topic).await?;
+    let mut expect = async |expected: &str| {
+        let change =
+            tokio::time::timeout(Duration::from_secs(10), next_change(&mut room)).await??;
+        ensure!(change == expected, "expected {expected:?}, got {change:?}");
+        Ok(())
     };
 
-    first.track(tab("tab1", "phone")).await?;
-    first.track(tab("tab2", "desk")).await?;
-    ensure!(observer.next_changes(2).await? == ["+ alice tab1", "+ alice tab2"]);
+    let phone = first.track(&topic, "alice").id("phone").await?;
+    expect("+ alice").await?;
+    let desk = first.track(&topic, "alice").id("desk").await?;
+    expect("~ alice, tabs: 2").await?;
 
-    // The browser reloads the tab. The first application server closes the old socket, and the
+    // The phone reloads its page. The first application server closes the old socket, and the
     // second one accepts the new socket.
-    first.untrack(Untrack::new(&*room, "alice").id("tab1").linger(Duration::from_secs(5))).await?;
-    let reference = second.track(tab("tab1", "phone")).await?;
-    let listed = observer.roster.get("alice", "tab1").context("the presence is not listed")?;
-    ensure!(reference == listed.reference, "the reload changed the presence");
-    // The first server may notice the reload late. Its untrack has no effect, because the presence
-    // belongs to another session.
-    first.untrack(Untrack::new(&*room, "alice").id("tab1")).await?;
+    phone.end(Duration::from_secs(5)).await?;
+    let _phone = second.track(&topic, "alice").id("phone").await?;
 
-    first.update(tab("tab2", "none")).await?;
-    ensure!(observer.next_changes(1).await? == ["~ alice tab2"], "watchers saw the reload");
-    first.close().await;
-    ensure!(observer.next_changes(1).await? == ["- alice tab2"]);
-    second.close().await;
-    ensure!(observer.next_changes(1).await? == ["- alice tab1 last"]);
-    watcher.close().await;
+    desk.update(r#"{"typing":true}"#).await?;
+    expect("~ alice, tabs: 2").await?;
+    first.close().await?;
+    expect("~ alice, tabs: 1").await?;
+    second.close().await?;
+    expect("- alice").await?;
+    watcher.close().await?;
     println!("ok");
     Ok(())
-}
-
-struct Observer {
-    events: Events,
-    roster: Roster,
-}
-
-impl Observer {
-    /// Reads events until they contain `count` changes. Returns the changes as text.
-    async fn next_changes(&mut self, count: usize) -> anyhow::Result<Vec<String>> {
-        let mut changes = Vec::new();
-        while changes.len() < count {
-            let event = tokio::time::timeout(Duration::from_secs(10), self.events.next());
-            let Some(Event::Presence(event)) = event.await? else {
-                bail!("expected a presence event")
-            };
-            let Changes { joins, updates, leaves } = self.roster.apply(event);
-            let last = |last| if last { " last" } else { "" };
-            changes.extend(
-                leaves.iter().map(|e| format!("- {} {}{}", e.key, e.id, last(e.last_of_key))),
-            );
-            changes.extend(joins.iter().map(|e| format!("+ {} {}", e.key, e.id)));
-            changes.extend(updates.iter().map(|(_, e)| format!("~ {} {}", e.key, e.id)));
-        }
-        Ok(changes)
-    }
 }

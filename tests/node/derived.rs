@@ -18,7 +18,7 @@ use rustls::pki_types::ServerName;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 use waxwing_base::app::{AppVariable, NODE_NAME};
-use waxwing_client::{Client, Options};
+use waxwing_client::{App, Client, Connection, Options, literal};
 use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::DerivedAuthority;
 use waxwing_runtime::tls::issue::Issued;
@@ -329,4 +329,20 @@ async fn serve_in_a_token_points_to_keys() {
         })
         .await;
     }
+}
+
+#[tokio::test]
+async fn rust_token_has_only_its_rights() {
+    let node = Node::start("a", &[OLD], true, None).await;
+    let value = app(node.ports.grpc, OLD, &[OLD]);
+    let app = App::parse(&value).unwrap();
+    let token = app.token("ann").subscribe(&literal("room:*")).subscribe("news").sign().unwrap();
+    let options = Options { key: Some(token), ..Options::from_app(&value).unwrap() };
+    let open = async || Connection::open(options.clone()).await.map_err(|it| it.to_string());
+    let page = eventually("the node accepts tokens", open).await;
+    drop(page.subscribe("room:*").topic("news").await.unwrap());
+    assert_eq!(page.subscribe("room:1").await.unwrap_err().code(), "forbidden");
+    assert_eq!(page.publish("news", "").await.unwrap_err().code(), "forbidden");
+    let large = app.token("ann").claim("info", "x".repeat(9_000)).sign();
+    assert_eq!(large.unwrap_err().code(), "invalid");
 }

@@ -5,6 +5,7 @@
 mod apps;
 mod backend;
 mod balancer;
+mod client_handles;
 mod client_leases;
 mod client_limits;
 mod commands;

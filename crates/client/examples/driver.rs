@@ -4,27 +4,33 @@
 
 use std::collections::HashMap;
 use std::fmt::{Debug, Display};
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
 use waxwing_client::{
-    Acquire, Acquired, Call, Client, ClientTls, Confirm, Event, Group, Options, Outcome, Publish,
-    RequestError, Roster, Serve, Track, Untrack,
+    Acquire, Acquired, Call, ClientTls, Confirm, Connection, Error, Event, Group, Options,
+    RequestError, Room, Serve, Subscription, Tracked, Update,
 };
 
 /// The signal that ends a member or a lease, and its task.
 type Task = (Arc<Notify>, JoinHandle<()>);
+type ByName<T> = Mutex<HashMap<String, T>>;
 
 struct Driver {
-    client: Client,
-    timeout: Duration,
-    tracks: Mutex<HashMap<String, Track>>,
-    tasks: Mutex<HashMap<String, Task>>,
+    client: Connection,
+    /// A loop ends when its subscription leaves this map.
+    readers: ByName<Subscription>,
+    rooms: ByName<Room>,
+    tracks: ByName<Arc<Tracked>>,
+    tasks: ByName<Task>,
 }
 
 /// Prints the warnings that the client logs.
@@ -58,22 +64,30 @@ fn code(error: impl Display) -> String {
     error.to_string().rsplit(['(', ' ']).next().unwrap().replace(')', "")
 }
 
-fn report(event: Event, all_topics: &str, roster: &mut Roster) {
+fn report_message(name: &str, payload: &[u8]) {
+    println!("message {name} {}", String::from_utf8_lossy(payload).trim_end_matches('.'));
+}
+
+fn report(name: &str, update: &Result<Update, Error>) {
+    match update {
+        Ok(Update::Message(message)) => report_message(name, message.payload()),
+        Ok(Update::Gap(_)) => println!("gap {name}"),
+        Ok(Update::Joined(person)) => println!("joined {name} {}", person.key),
+        Ok(Update::Left(person)) => println!("left {name} {}", person.key),
+        Ok(_) => {}
+        Err(error) => println!("warning {error}"),
+    }
+}
+
+fn report_of_group(topic: &str, event: Event) {
     match event {
-        Event::Messages(batch) => batch.messages().for_each(|message| {
-            let text = String::from_utf8_lossy(message.payload());
-            println!("message {} {}", batch.topic(), text.trim_end_matches('.'));
-        }),
-        Event::Gap(gap) if gap.topics.is_empty() => println!("gap {all_topics}"),
-        Event::Gap(gap) => gap.topics.iter().for_each(|topic| println!("gap {topic}")),
-        Event::Presence(event) => {
-            let (topic, changes) = (event.topic.clone(), roster.apply(event));
-            changes.joins.iter().for_each(|entry| println!("joined {topic} {}", entry.key));
-            changes.leaves.iter().for_each(|entry| println!("left {topic} {}", entry.key));
+        Event::Messages(batch) => {
+            batch.messages().for_each(|it| report_message(topic, it.payload()))
         }
+        Event::Gap(_) => println!("gap {topic}"),
         Event::Disconnected { reason } => println!("warning {reason}"),
         Event::Refused { error, .. } => println!("warning {error}"),
-        Event::Reconnected { .. } | Event::Moved { .. } => {}
+        _ => {}
     }
 }
 
@@ -82,28 +96,63 @@ impl Driver {
         let [topic, text, size, confirm, key @ ..] = words else { unreachable!() };
         let mut payload = text.as_bytes().to_vec();
         payload.resize(payload.len().max(size.parse().unwrap()), b'.');
-        let publish = Publish::new(topic, &payload).confirm(match *confirm {
-            "none" => Confirm::None,
-            "node" => Confirm::Node,
-            _ => Confirm::Cluster,
-        });
-        let outcome = match key {
-            [key] => self.client.publish_once(publish, key, self.timeout).await,
-            _ => self.client.publish(publish).await,
+        let mut publish = self.client.publish(topic, payload);
+        publish = match *confirm {
+            "none" => publish.confirm(Confirm::None),
+            "node" => publish.confirm(Confirm::Node),
+            "cluster" => publish.confirm(Confirm::Cluster),
+            _ => publish,
         };
-        match outcome.map_err(code)? {
-            Outcome::Unknown => Err("outcome_unknown".to_owned()),
-            Outcome::Confirmed(published) if published.repeated => Ok("repeated".to_owned()),
-            Outcome::Confirmed(_) | Outcome::Sent => Ok(String::new()),
+        if let [key] = key {
+            publish = publish.once(key);
+        }
+        Ok("repeated".repeat(publish.await.map_err(code)?.repeated.into()))
+    }
+
+    async fn open(&self, handle: &str, topic: &str, since: &[&str]) -> Result<(), String> {
+        let subscription =
+            self.client.subscribe(topic).since(since.concat()).await.map_err(code)?;
+        self.readers.lock().insert(handle.to_owned(), subscription);
+        Ok(())
+    }
+
+    async fn read(self: Arc<Self>, handle: String, result_topic: String) {
+        let next = |cx: &mut Context<'_>| {
+            self.readers
+                .lock()
+                .get_mut(&handle)
+                .map_or(Poll::Ready(None), |it| it.poll_next_unpin(cx))
+        };
+        while let Some(update) = poll_fn(next).await {
+            report(&handle, &update);
+            if let Ok(Update::Message(message)) = update
+                && !result_topic.is_empty()
+            {
+                let text = message.text();
+                self.client.publish(&result_topic, text.trim_end_matches('.')).await.unwrap();
+            }
         }
     }
 
-    async fn run(&self, words: &[&str]) -> Result<String, String> {
+    async fn run(self: &Arc<Self>, words: &[&str]) -> Result<String, String> {
         let (client, stop) = (&self.client, Arc::new(Notify::new()));
         match *words {
-            ["subscribe", topic] => drop(client.subscribe([topic], [""; 0]).await.map_err(code)?),
-            ["subscribe", topic, since] => {
-                client.subscribe_since([(topic, since)]).await.map_err(code)?;
+            ["subscribe", topic, ref since @ ..] => {
+                self.open(topic, topic, since).await?;
+                tokio::spawn(self.clone().read(topic.to_owned(), String::new()));
+            }
+            ["open", handle, topic, ref since @ ..] => self.open(handle, topic, since).await?,
+            ["read", handle, ref result_topic @ ..] => {
+                tokio::spawn(self.clone().read(handle.to_owned(), result_topic.concat()));
+            }
+            ["position", handle, topic] => {
+                return Ok(self.readers.lock()[handle].position(topic).unwrap_or_default());
+            }
+            ["drop", handle] => drop(self.readers.lock().remove(handle)),
+            ["who", topic] => drop(client.who(topic).await.map_err(code)?),
+            ["who", topic, ms] => {
+                let client = client.with_timeout(Duration::from_millis(ms.parse().unwrap()));
+                client.who(topic).await.map_err(code)?;
             }
             ["publish", ref words @ ..] => return self.publish(words).await,
             ["burst", topic, count, size] => {
@@ -125,34 +174,32 @@ impl Driver {
                 }
             }
             ["arrive", topic] => {
-                client.subscribe([topic], [""; 0]).await.map_err(code)?;
-                client.track(Track::new(topic, "ann")).await.map_err(code)?;
-                client.watch(topic).await.map_err(code)?;
+                let room = client.join(topic, "ann").await.map_err(code)?;
+                self.rooms.lock().insert(topic.to_owned(), room);
             }
-            ["depart", topic] => {
-                client.unsubscribe([topic], [""; 0]).await.map_err(code)?;
-                client.unwatch(topic).await.map_err(code)?;
-                client.untrack(Untrack::new(topic, "ann")).await.map_err(code)?;
-            }
+            ["depart", topic] => drop(self.rooms.lock().remove(topic)),
             ["track", handle, topic, key, id] => {
-                self.tracks.lock().insert(handle.to_owned(), Track::new(topic, key).id(id));
-                client.track(Track::new(topic, key).id(id)).await.map_err(code)?;
+                let tracked = client.track(topic, key).id(id).await.map_err(code)?;
+                self.tracks.lock().insert(handle.to_owned(), Arc::new(tracked));
             }
             ["update", handle, meta] => {
-                let track = self.tracks.lock()[handle].clone().meta(meta.to_owned());
-                client.update(track).await.map_err(code)?;
+                let tracked = self.tracks.lock()[handle].clone();
+                tracked.update(meta.to_owned()).await.map_err(code)?;
             }
             ["end", handle, linger] => {
-                let Track { topic, key, id, .. } = self.tracks.lock()[handle].clone();
-                let untrack =
-                    client.untrack(Untrack::new(topic, key).id(id).linger(seconds(linger)));
-                tokio::time::timeout(self.timeout, untrack).await.map_err(code)?.map_err(code)?;
+                let tracked = self.tracks.lock().remove(handle).and_then(Arc::into_inner);
+                tracked.unwrap().end(seconds(linger)).await.map_err(code)?;
             }
-            ["watch", topic] => client.watch(topic).await.map_err(code)?,
+            ["watch", topic] => {
+                let (room, topic) = (client.watch(topic).await.map_err(code)?, topic.to_owned());
+                room.people().iter().for_each(|person| println!("joined {topic} {}", person.key));
+                tokio::spawn(room.map(move |update| report(&topic, &update)).count());
+            }
             ["join", group, topic, ref pause_ms @ ..] => {
                 let pause =
                     Duration::from_millis(pause_ms.first().map_or(0, |it| it.parse().unwrap()));
-                let mut member = client.join(Group::new(group, [topic])).await.map_err(code)?;
+                let mut member =
+                    client.join_group(Group::new(group, [topic])).await.map_err(code)?;
                 let (name, stopped) = (topic.to_owned(), stop.clone());
                 let task = tokio::spawn(async move {
                     loop {
@@ -160,7 +207,7 @@ impl Driver {
                             biased;
                             () = stopped.notified() => member.leave(),
                             event = member.next() => match event {
-                                Some(event) => report(event, &name, &mut Roster::new()),
+                                Some(event) => report_of_group(&name, event),
                                 None => break,
                             },
                         }
@@ -235,17 +282,11 @@ async fn main() {
         linger: Some(seconds("30")),
         ..Options::new([&arguments[1]])
     };
-    let (client, mut events) = Client::connect(options).await.unwrap();
+    let client = Connection::open(options).await.unwrap().with_timeout(seconds(&arguments[2]));
     client.on_unconfirmed(|count| println!("unconfirmed {count}"));
-    tokio::spawn(async move {
-        let mut roster = Roster::new();
-        while let Some(event) = events.next().await {
-            report(event, "*", &mut roster);
-        }
-    });
-    let (timeout, tracks, tasks) = (seconds(&arguments[2]), Mutex::default(), Mutex::default());
-    let driver = Arc::new(Driver { client, timeout, tracks, tasks });
-    println!("ready handles +flush +load +tls");
+    let (readers, rooms, tracks, tasks) = Default::default();
+    let driver = Arc::new(Driver { client, readers, rooms, tracks, tasks });
+    println!("ready +flush +load +readers +tls +who");
     for line in std::io::stdin().lines().map(Result::unwrap) {
         let driver = driver.clone();
         tokio::spawn(async move {

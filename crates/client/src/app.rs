@@ -20,10 +20,7 @@ impl Options {
     /// # }
     /// ```
     pub fn from_env() -> Result<Self, ClientError> {
-        let value = variable(VARIABLE)
-            .or_else(|| dotenv::get(&dotenv_text(), VARIABLE).map(str::to_owned))
-            .ok_or_else(|| invalid(UNSET.to_owned()))?;
-        Self::from_app(&value)
+        Self::from_app(&app_value()?)
     }
 
     /// Like `from_env`, with the value of `WAXWING_APP`. Both refuse a public address.
@@ -43,6 +40,12 @@ impl Options {
 
 const NO_GRPC: &str = "has a public address, and this client needs gRPC; use the HTTP API with the key of `waxwing app show`";
 const UNSET: &str = "is not set, and .env has no such line; run `waxwing init` for development, or `waxwing app env` for production";
+
+pub(crate) fn app_value() -> Result<String, ClientError> {
+    variable(VARIABLE)
+        .or_else(|| dotenv::get(&dotenv_text(), VARIABLE).map(str::to_owned))
+        .ok_or_else(|| invalid(UNSET.to_owned()))
+}
 
 fn invalid(reason: String) -> ClientError {
     ClientError::BadAddress { address: VARIABLE.to_owned(), reason }

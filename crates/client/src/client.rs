@@ -1,4 +1,4 @@
-//! The handles of a session that applications use.
+//! A session with one queue for all its events. `Connection` builds on it.
 
 use std::fmt;
 use std::future::{Future, poll_fn};
@@ -15,10 +15,12 @@ use super::dial_options::DialOptions;
 use super::driver::{Command, ConnectionInfo, Driver};
 use super::event_queue::EventQueue;
 use super::groups::{Dialer, Groups};
+use super::handles::Router;
 use super::lease::Leases;
 use super::message::{ClientError, Confirm, Event, Outcome, Publish, ServerError, TopicResult};
 use super::presence::{Track, Untrack};
 use super::publish_queue::{PublishQueue, Queued};
+use super::queries::Queries;
 use super::session::{PresenceRequest, Session, Settings, SubscriptionRequest};
 use super::spawn;
 use super::tls::ClientTls;
@@ -53,7 +55,7 @@ pub struct Options {
     pub outbox_bytes: usize,
     /// Limit for events that the application has not read yet, in bytes. At the limit, the client
     /// stops reading from the node. The node then queues messages up to its own limit, and reports
-    /// a gap when it drops some.
+    /// a gap when it drops some. With `Connection`, each handle has this limit.
     pub inbox_bytes: usize,
 }
 
@@ -84,10 +86,13 @@ impl Options {
 
 /// A handle of one session. Clones are cheap and share the session. The client closes when the last
 /// clone is dropped.
+///
+/// Its calls have no time limit, and all topics share one `Events`. [`Connection`](crate::Connection)
+/// is easier to use.
 #[derive(Debug, Clone)]
 pub struct Client {
     commands: mpsc::Sender<Command>,
-    publish_queue: Arc<PublishQueue>,
+    pub(crate) publish_queue: Arc<PublishQueue>,
     connection_info: Arc<Mutex<ConnectionInfo>>,
     dial_options: Arc<DialOptions>,
     reporter: Reporter,
@@ -113,7 +118,16 @@ impl Client {
         options: Options,
         current_key: impl Fn() -> Option<String> + Send + Sync + 'static,
     ) -> Result<(Self, Events), ClientError> {
-        let dial_options = Arc::new(DialOptions::new(&options, current_key)?);
+        let dial_options = DialOptions::new(&options, current_key)?;
+        Self::start(options, Arc::new(dial_options), None).await
+    }
+
+    /// With a `router`, messages and presences go to handles instead of `Events`.
+    pub(crate) async fn start(
+        options: Options,
+        dial_options: Arc<DialOptions>,
+        router: Option<Arc<Router>>,
+    ) -> Result<(Self, Events), ClientError> {
         let reporter = Reporter::default();
         let clock = Clock::new();
         let mut seed = [0; 8];
@@ -143,6 +157,7 @@ impl Client {
             command_receiver,
             started,
             options.inbox_bytes,
+            router,
         );
         let queue = Arc::clone(&publish_queue);
         spawn(async move {
@@ -206,14 +221,14 @@ impl Client {
         request: SubscriptionRequest,
     ) -> Result<Vec<TopicResult>, ClientError> {
         let (answer, receiver) = oneshot::channel();
-        let command = Command::Subscribe { request, answer };
+        let command = Command::Subscribe { request, answer, handle: None };
         self.commands.send(command).await.map_err(|_| ClientError::Closed)?;
         receiver.await.unwrap_or(Err(ClientError::Closed))
     }
 
     /// Tracks a presence or changes its metadata. Returns the presence's reference once the node
     /// lists it. The client tracks the presence again after each reconnect, until it is untracked
-    /// or the client closes.
+    /// or the client closes. Dropping the future cancels a request that is not sent yet.
     pub async fn track(&self, track: Track) -> Result<String, ClientError> {
         self.request_one(PresenceRequest::Track(vec![track])).await
     }
@@ -242,7 +257,8 @@ impl Client {
     > {
         let (answer, receiver) = oneshot::channel();
         let request = PresenceRequest::Track(tracks);
-        let sent = self.commands.send(Command::Presence { request, answer }).await;
+        let sent =
+            self.commands.send(Command::Presence { request, answer, is_cancellable: false }).await;
         sent.map_err(|_| ClientError::Closed)?;
         Ok(async move { receiver.await.map_err(|_| ClientError::Closed) })
     }
@@ -287,15 +303,16 @@ impl Client {
     ) -> Result<Vec<Result<String, ServerError>>, ClientError> {
         let (answer, receiver) = oneshot::channel();
         self.commands
-            .send(Command::Presence { request, answer })
+            .send(Command::Presence { request, answer, is_cancellable: true })
             .await
             .map_err(|_| ClientError::Closed)?;
         receiver.await.map_err(|_| ClientError::Closed)
     }
 
-    /// Publishes, and waits for the confirmation that `publish` requests.
+    /// Publishes, and waits for the confirmation that `publish` requests. Dropping the future
+    /// cancels a publish that is not sent yet.
     pub async fn publish(&self, publish: Publish<'_>) -> Result<Outcome, ClientError> {
-        self.send(publish).await?.await
+        self.publish_queue.attempt().run(&publish, "").await
     }
 
     /// Publishes with a key of 1 to 255 bytes. Subscribers receive one message for a topic and key
@@ -330,11 +347,7 @@ impl Client {
     ) -> Result<Outcome, ClientError> {
         let mut may_be_published = false;
         loop {
-            let result = match self.publish_queue.push(publish, key).await {
-                Ok(Queued::Awaits(answer)) => answer.await.unwrap_or(Ok(Outcome::Unknown)),
-                other => other.map(|_| Outcome::Sent),
-            };
-            match result {
+            match self.publish_queue.attempt().run(publish, key).await {
                 Ok(Outcome::Unknown) => may_be_published = true,
                 Err(ClientError::Refused(error)) if TEMPORARY_CODES.contains(&&*error.code) => {
                     may_be_published |= error.code == "unknown";
@@ -351,7 +364,7 @@ impl Client {
     /// are sent in the order in which these calls return.
     pub async fn send(&self, publish: Publish<'_>) -> Result<Confirmation, ClientError> {
         match self.publish_queue.push(&publish, "").await? {
-            Queued::Awaits(answer) => Ok(Confirmation { answer: Some(answer) }),
+            Queued::Awaits(_, answer) => Ok(Confirmation { answer: Some(answer) }),
             Queued::Sent | Queued::Full => Ok(Confirmation { answer: None }),
         }
     }
@@ -359,7 +372,7 @@ impl Client {
     /// Like `send`, but returns `None` at once if the queue is full.
     pub fn try_send(&self, publish: &Publish<'_>) -> Result<Option<Confirmation>, ClientError> {
         Ok(match self.publish_queue.try_push(publish)? {
-            Queued::Awaits(answer) => Some(Confirmation { answer: Some(answer) }),
+            Queued::Awaits(_, answer) => Some(Confirmation { answer: Some(answer) }),
             Queued::Sent => Some(Confirmation { answer: None }),
             Queued::Full => None,
         })
@@ -385,6 +398,10 @@ impl Client {
     /// closes. Use `Leases::new` for leases without a session.
     pub fn leases(&self) -> Leases {
         Leases::of_session(Arc::clone(&self.dial_options), Arc::clone(&self.connection_info))
+    }
+
+    pub(crate) fn queries(&self) -> Queries {
+        Queries::new(Arc::clone(&self.dial_options), Arc::clone(&self.connection_info))
     }
 
     /// The public id of the session, as listed by `waxwing sessions`.

@@ -98,15 +98,16 @@ fn plain_batch(frame: &Bytes, at: std::ops::Range<usize>) -> Option<Batch> {
     }
 }
 
+/// The scanner can read every batch that prost has encoded.
+pub(crate) fn scanned(batch: &v1::Batch) -> Result<Batch, Malformed> {
+    Batch::scan(batch.encode_to_vec().into()).map_err(|Unusual| Malformed::Batch)
+}
+
 fn converted(event: v1::Event) -> Result<Option<ServerEvent>, Malformed> {
     use v1::event::Kind;
     Ok(Some(match event.kind {
         None => return Ok(None),
-        Some(Kind::Batch(batch)) => {
-            // The scanner can read every batch that prost has encoded.
-            let bytes = Bytes::from(batch.encode_to_vec());
-            ServerEvent::Batch(Batch::scan(bytes).map_err(|Unusual| Malformed::Batch)?)
-        }
+        Some(Kind::Batch(batch)) => ServerEvent::Batch(scanned(&batch)?),
         Some(Kind::Gap(gap)) => ServerEvent::Gap(gap.into()),
         Some(Kind::Welcome(welcome)) => ServerEvent::Welcome(Welcome {
             token: TokenBytes(welcome.resume_token),

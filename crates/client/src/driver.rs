@@ -28,23 +28,32 @@ use super::session::{
 use super::{codec, connect};
 use crate::ClientTls;
 use crate::connect::{error_code, reason, status_reason};
+use crate::detours::Detours;
 use crate::dial_options::DialOptions;
+use crate::handles::{HandleId, Router};
+use crate::queries::Queries;
 use crate::reader::Reader;
 use crate::request_queue::RequestQueue;
 use crate::scan::Batch;
 use crate::session::CONNECT_MAX;
 use crate::unconfirmed::Reporter;
 
+type SubscribeAnswer = oneshot::Sender<Result<Vec<TopicResult>, ClientError>>;
+
 /// A call of the application.
 #[derive(Debug)]
 pub(crate) enum Command {
     Subscribe {
         request: SubscriptionRequest,
-        answer: oneshot::Sender<Result<Vec<TopicResult>, ClientError>>,
+        answer: SubscribeAnswer,
+        /// This handle receives the events that follow the reply.
+        handle: Option<HandleId>,
     },
     Presence {
         request: PresenceRequest,
         answer: oneshot::Sender<PresenceAnswers>,
+        /// A track or an update is not sent if its caller has stopped waiting.
+        is_cancellable: bool,
     },
     Close {
         done: oneshot::Sender<bool>,
@@ -66,6 +75,9 @@ pub(crate) struct ConnectionInfo {
     pub(crate) error_code: Option<String>,
     /// For `Client::unconfirmed_at_close`.
     pub(crate) unconfirmed: usize,
+    /// The connection of the newest attachment, for `Queries`.
+    pub(crate) channel: Option<(AttachmentId, Channel)>,
+    pub(crate) is_closed: bool,
 }
 
 pub(crate) struct Driver {
@@ -80,8 +92,11 @@ pub(crate) struct Driver {
     pub(crate) started: Option<oneshot::Sender<Result<(), ClientError>>>,
     pub(crate) held_bytes_max: usize,
     attachments: Vec<Attachment>,
-    subscribe_calls: HashMap<CallId, oneshot::Sender<Result<Vec<TopicResult>, ClientError>>>,
-    presence_calls: HashMap<CallId, oneshot::Sender<PresenceAnswers>>,
+    subscribe_calls: HashMap<CallId, (SubscribeAnswer, Option<HandleId>)>,
+    /// The answer of each call, and whether the call is cancellable.
+    presence_calls: HashMap<CallId, (oneshot::Sender<PresenceAnswers>, bool)>,
+    router: Option<Arc<Router>>,
+    detours: Detours,
     last_call: CallId,
     dedup: Deduplicator,
     closing: Vec<oneshot::Sender<bool>>,
@@ -116,8 +131,12 @@ impl Driver {
         commands: mpsc::Receiver<Command>,
         started: oneshot::Sender<Result<(), ClientError>>,
         held_bytes_max: usize,
+        router: Option<Arc<Router>>,
     ) -> Self {
+        let queries = Queries::new(Arc::clone(&dial_options), Arc::clone(&connection_info));
         Self {
+            detours: Detours::new(Arc::clone(&event_queue), queries, held_bytes_max),
+            router,
             session,
             clock,
             dial_options,
@@ -158,6 +177,9 @@ impl Driver {
             tokio::task::consume_budget().await;
         }
         self.publish_queue.close();
+        self.connection_info.lock().is_closed = true;
+        self.router.iter().for_each(|router| router.close());
+        self.detours.close();
         self.event_queue.close();
     }
 
@@ -168,6 +190,7 @@ impl Driver {
         if let Some(topic) = self.event_queue.take_lost_watch(cx) {
             return Poll::Ready(Signal::WatchLost(topic));
         }
+        self.detours.poll(cx);
         // The driver stops reading if the event queue is full, unless a caller waits for a reply.
         // The reply may follow the unread messages.
         let full = self.event_queue.poll_room(cx).is_pending()
@@ -189,6 +212,10 @@ impl Driver {
     }
 
     fn poll_command(&mut self, cx: &mut Context<'_>) -> Poll<Option<Command>> {
+        if let Some(command) = self.router.as_ref().and_then(|it| it.take_command(Some(cx.waker())))
+        {
+            return Poll::Ready(Some(command));
+        }
         if self.commands.is_closed() && self.commands.is_empty() && !self.closing.is_empty() {
             // All handles are dropped, and the client is already closing.
             return Poll::Pending;
@@ -198,29 +225,24 @@ impl Driver {
 
     fn on_signal(&mut self, signal: Signal) {
         match signal {
-            Signal::Command(Some(Command::Subscribe { request, answer })) => {
+            Signal::Command(Some(Command::Subscribe { request, answer, handle })) => {
+                if request.unsubscribe {
+                    request.topics.iter().for_each(|topic| self.detours.forget(topic));
+                }
                 self.last_call += 1;
                 let call = self.last_call;
-                self.subscribe_calls.insert(call, answer);
+                self.subscribe_calls.insert(call, (answer, handle));
                 self.decide(Input::Subscribe { call, request });
             }
-            Signal::Command(Some(Command::Presence { request, answer })) => {
+            Signal::Command(Some(Command::Presence { request, answer, is_cancellable })) => {
                 self.last_call += 1;
                 let call = self.last_call;
-                self.presence_calls.insert(call, answer);
+                self.presence_calls.insert(call, (answer, is_cancellable));
                 self.decide(Input::Presence { call, request });
             }
-            Signal::Command(Some(Command::Close { done })) => {
-                self.closing.push(done);
-                self.publish_queue.refuse_more();
-                self.decide(Input::Close);
-            }
-            Signal::Command(None) => {
-                // The last handle was dropped without `close`, so no caller waits for the result.
-                self.closing.push(oneshot::channel().0);
-                self.publish_queue.refuse_more();
-                self.decide(Input::Close);
-            }
+            Signal::Command(Some(Command::Close { done })) => self.close(done),
+            // The last handle was dropped without `close`, so no caller waits for the result.
+            Signal::Command(None) => self.close(oneshot::channel().0),
             Signal::Connected(id) => self.decide(Input::Connected(id)),
             Signal::Run(id, run) => self.on_run(id, &run),
             Signal::Ended(id, end) => {
@@ -237,6 +259,16 @@ impl Driver {
             Signal::WatchLost(topic) => self.decide(Input::WatchLost(topic)),
             Signal::Tick => self.decide(Input::Tick),
         }
+    }
+
+    fn close(&mut self, done: oneshot::Sender<bool>) {
+        // An untrack with a linger must precede the bye.
+        while let Some(command) = self.router.as_ref().and_then(|it| it.take_command(None)) {
+            self.on_signal(Signal::Command(Some(command)));
+        }
+        self.closing.push(done);
+        self.publish_queue.refuse_more();
+        self.decide(Input::Close);
     }
 
     fn on_run(&mut self, id: AttachmentId, run: &Bytes) {
@@ -306,6 +338,12 @@ impl Driver {
     }
 
     fn decide(&mut self, input: Input) {
+        // After these inputs, the session may send the calls that have waited for a connection.
+        if matches!(input, Input::Welcomed(..) | Input::Ended(..) | Input::Tick) {
+            self.presence_calls.retain(|call, (answer, is_cancellable)| {
+                !(*is_cancellable && answer.is_closed() && self.session.cancel_track(*call))
+            });
+        }
         self.session.handle(input, self.clock.now());
         while let Some(output) = self.session.poll_output() {
             self.perform(output);
@@ -334,6 +372,8 @@ impl Driver {
                 }
                 if let Some(attachment) = owner.and_then(|id| self.find(id)) {
                     attachment.request_queue.wake();
+                    let channel = owner.zip(attachment.channel.clone());
+                    self.connection_info.lock().channel = channel;
                 }
             }
             Output::Deliver(id) => {
@@ -349,6 +389,7 @@ impl Driver {
                     attachment.request_queue.stop();
                 }
                 self.attachments.retain(|attachment| attachment.id != id);
+                self.connection_info.lock().channel.take_if(|(of, _)| *of == id);
                 let lost = self.publish_queue.lost(id);
                 if self.closing.is_empty() {
                     self.reporter.report(lost);
@@ -356,7 +397,7 @@ impl Driver {
                     self.lost_at_close += lost;
                 }
             }
-            Output::Event(event) => self.event_queue.push(event),
+            Output::Event(event) => self.emit(event),
             Output::Positions { attachment, positions } => {
                 self.deliver_or_hold(attachment, HeldEvent::Positions(positions));
             }
@@ -365,12 +406,15 @@ impl Driver {
                 self.deliver_or_hold(attachment, HeldEvent::Event(gap));
             }
             Output::Answer { call, result } => {
-                if let Some(answer) = self.subscribe_calls.remove(&call) {
+                if let Some((answer, handle)) = self.subscribe_calls.remove(&call) {
+                    if let Some((router, handle)) = self.router.as_ref().zip(handle) {
+                        router.activate(handle, &self.session);
+                    }
                     let _ = answer.send(result.map_err(ClientError::Refused));
                 }
             }
             Output::AnswerPresence { call, answers } => {
-                if let Some(answer) = self.presence_calls.remove(&call) {
+                if let Some((answer, _)) = self.presence_calls.remove(&call) {
                     let _ = answer.send(answers);
                 }
             }
@@ -436,6 +480,8 @@ type PendingOpen<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
 struct Attachment {
     id: AttachmentId,
     stream: Stream,
+    /// Set when the stream opens.
+    channel: Option<Channel>,
     request_queue: RequestQueue,
     /// Size of the largest message that the node accepts.
     frame_max: usize,
@@ -474,6 +520,7 @@ impl Attachment {
         Self {
             id,
             stream: Stream::Connecting(Box::pin(connecting)),
+            channel: None,
             request_queue: RequestQueue::new(),
             frame_max: connect::DEFAULT_FRAME_MAX,
             delivers: false,
@@ -489,6 +536,7 @@ impl Attachment {
             && let Stream::Connected(channel) = std::mem::replace(&mut self.stream, Stream::Ended)
         {
             let source = self.request_queue.source(self.id, Arc::clone(publish_queue));
+            self.channel = Some(channel.clone());
             let metadata = options.metadata();
             self.stream = Stream::Opening(Box::pin(async move {
                 let opened = connect::open(channel, &metadata, source).await;
@@ -555,7 +603,7 @@ impl Driver {
 
     fn deliver(&mut self, event: HeldEvent) {
         match event {
-            HeldEvent::Event(event) => self.event_queue.push(event),
+            HeldEvent::Event(event) => self.emit(event),
             HeldEvent::Watching(topic) => self.event_queue.watching(&topic),
             HeldEvent::Positions(positions) => {
                 for TopicPosition { topic, position, is_new } in positions {
@@ -563,15 +611,32 @@ impl Driver {
                         self.dedup.forget(&topic);
                     }
                     self.session.set_position(&topic, &position);
+                    if let Some(router) = &self.router {
+                        router.mark(&topic, &self.session);
+                    }
                 }
             }
             HeldEvent::Batch(mut batch) => {
                 self.dedup.filter(&mut batch);
                 if !batch.is_empty() {
+                    if self.router.is_none() {
+                        self.detours.begin_if_full(&batch, self.session.positions());
+                    }
                     self.session.delivered(&batch);
-                    self.event_queue.push(Event::Messages(batch));
+                    self.emit(Event::Messages(batch));
                 }
             }
+        }
+    }
+
+    /// Passes an event to the application.
+    fn emit(&mut self, event: Event) {
+        let rest = match &self.router {
+            Some(router) => router.route(event, &self.session),
+            None => self.detours.route(event),
+        };
+        if let Some(event) = rest {
+            self.event_queue.push(event);
         }
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! The client continues to read only while a caller waits for a reply that may follow unread
 //! messages. The queue may then reach its hard limit. It drops new events until it is half empty,
-//! and puts one gap in their place.
+//! and puts one gap in their place. Topics with history go to `Detours` instead.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::task::{Context, Poll, Waker};
@@ -80,6 +80,23 @@ impl EventQueue {
             drop(state);
             reader.wake();
         }
+    }
+
+    /// Whether `push` would drop a batch of this size.
+    pub(crate) fn would_drop(&self, bytes: usize) -> bool {
+        let state = self.state.lock();
+        state.dropping.is_some()
+            || state.bytes + EVENT_BYTES + bytes > HARD_FACTOR * state.bytes_max
+    }
+
+    /// Returns `Pending` until the queue is half empty.
+    pub(crate) fn poll_half_empty(&self, cx: &Context<'_>) -> Poll<()> {
+        let mut state = self.state.lock();
+        if state.bytes <= state.bytes_max / 2 {
+            return Poll::Ready(());
+        }
+        state.writer = Some(cx.waker().clone());
+        Poll::Pending
     }
 
     /// Returns a topic that needs a new snapshot, once the queue has room for it. The caller must
@@ -197,7 +214,9 @@ impl State {
             self.dropping = None;
             self.events.push_back((gap, EVENT_BYTES));
             self.bytes += EVENT_BYTES;
-        } else if self.bytes + size > HARD_FACTOR * self.bytes_max && self.bytes > 0 {
+        } else if self.bytes + size > HARD_FACTOR * self.bytes_max
+            && self.bytes > self.bytes_max / 2
+        {
             if let Event::Presence(event) = event {
                 self.lost_watches.insert(event.topic, false);
                 return;

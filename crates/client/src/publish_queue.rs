@@ -7,6 +7,7 @@
 mod flush;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::ops::Range;
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
@@ -64,13 +65,10 @@ struct State {
 #[derive(Debug, Default)]
 struct Frame {
     bytes: BytesMut,
-    /// Ids of the publishes in this frame that need an answer.
-    ids: Vec<u64>,
+    /// The id and the place of each publish in this frame that needs an answer.
+    ids: Vec<(u64, Range<usize>)>,
     /// The number of the other publishes.
     unconfirmed: u64,
-    /// The frame holds only one publish, which has a key. It is dropped if its caller no longer
-    /// waits: after a long outage, the nodes would have forgotten the key.
-    is_keyed: bool,
 }
 
 #[derive(Debug)]
@@ -85,7 +83,7 @@ struct Waiting {
 #[derive(Debug)]
 pub(crate) enum Queued {
     Sent,
-    Awaits(oneshot::Receiver<Result<Outcome, ClientError>>),
+    Awaits(u64, oneshot::Receiver<Result<Outcome, ClientError>>),
     Full,
 }
 
@@ -117,6 +115,10 @@ impl PublishQueue {
         }
     }
 
+    pub(crate) const fn attempt(&self) -> Attempt<'_> {
+        Attempt { queue: self, id: None }
+    }
+
     /// Queues the publish. `Full` leaves the queue unchanged.
     pub(crate) fn try_push(&self, publish: &Publish<'_>) -> Result<Queued, ClientError> {
         self.try_push_with_key(publish, "")
@@ -136,7 +138,8 @@ impl PublishQueue {
         if state.bytes > 0 && state.bytes + len.total > state.bytes_max {
             return Ok(Queued::Full);
         }
-        let frame = state.frame_for(len.total, !once.is_empty());
+        let frame = state.frame_for(len.total);
+        let start = frame.bytes.len();
         put_publish(&mut frame.bytes, publish, once, id, len);
         let queued = if id == 0 {
             frame.unconfirmed += 1;
@@ -144,12 +147,12 @@ impl PublishQueue {
             state.flushes.has_later_publish = true;
             Queued::Sent
         } else {
-            frame.ids.push(id);
+            frame.ids.push((id, start..frame.bytes.len()));
             state.ids += 2;
             let (answer, receiver) = oneshot::channel();
             let follows = state.unconfirmed.queued;
             state.waiting.insert(id, Waiting { answer, taken_by: None, follows });
-            Queued::Awaits(receiver)
+            Queued::Awaits(id, receiver)
         };
         state.bytes += len.total;
         let reader = if id == 0 { None } else { state.reader.take() };
@@ -187,17 +190,11 @@ impl PublishQueue {
         if let Some(messages) = state.take_fence() {
             return Poll::Ready(fence_frame(messages).freeze());
         }
-        while state.pop_abandoned() {
-            self.settled.notify_waiters();
-            self.room.notify_waiters();
-            // The writer may wait for an empty queue to send its bye.
-            cx.waker().wake_by_ref();
-        }
         let Some(frame) = state.frames.pop_front() else {
             state.waker = Some(cx.waker().clone());
             return Poll::Pending;
         };
-        for id in &frame.ids {
+        for (id, _) in &frame.ids {
             if let Some(waiting) = state.waiting.get_mut(id) {
                 waiting.taken_by = Some(by);
                 *state.unanswered.entry(by).or_default() += 1;
@@ -363,33 +360,77 @@ impl PublishQueue {
 }
 
 impl State {
-    /// Drops the first frame if it has a key and its caller no longer waits. Returns whether it did.
-    fn pop_abandoned(&mut self) -> bool {
-        let Some(frame) = self.frames.front().filter(|frame| frame.is_keyed) else { return false };
-        let &[id] = frame.ids.as_slice() else { return false };
-        if self.waiting.get(&id).is_some_and(|waiting| !waiting.answer.is_closed()) {
-            return false;
+    /// Removes a publish from its frame, unless it was sent.
+    fn remove_unsent(&mut self, id: u64) -> Option<Waiting> {
+        let (number, at) = self.frames.iter().enumerate().find_map(|(number, frame)| {
+            Some((number, frame.ids.binary_search_by_key(&id, |(id, _)| *id).ok()?))
+        })?;
+        let frame = &mut self.frames[number];
+        let (_, place) = frame.ids.remove(at);
+        frame.bytes.copy_within(place.end.., place.start);
+        frame.bytes.truncate(frame.bytes.len() - place.len());
+        for (_, later) in &mut frame.ids[at..] {
+            *later = later.start - place.len()..later.end - place.len();
         }
-        self.bytes = self.bytes.saturating_sub(frame.bytes.len());
-        self.waiting.remove(&id);
-        self.frames.pop_front();
-        true
+        if frame.ids.is_empty() && frame.unconfirmed == 0 {
+            self.frames.remove(number);
+        }
+        self.bytes = self.bytes.saturating_sub(place.len());
+        self.waiting.remove(&id)
     }
 
     /// The last frame, or a new one if the publish does not fit.
-    fn frame_for(&mut self, len: usize, is_keyed: bool) -> &mut Frame {
+    fn frame_for(&mut self, len: usize) -> &mut Frame {
         let max = FRAME_BYTES.min(self.frame_max);
-        let fits =
-            self.frames.back().is_some_and(|last| !last.is_keyed && last.bytes.len() + len <= max);
-        if is_keyed || !fits {
-            let hint = if is_keyed { 0 } else { self.size_hint.clamp(512, FRAME_BYTES) };
-            let capacity = hint.max(len + 16);
-            let mut frame =
-                Frame { bytes: BytesMut::with_capacity(capacity), is_keyed, ..Frame::default() };
+        if self.frames.back().is_none_or(|last| last.bytes.len() + len > max) {
+            let capacity = self.size_hint.clamp(512, FRAME_BYTES).max(len + 16);
+            let mut frame = Frame { bytes: BytesMut::with_capacity(capacity), ..Frame::default() };
             begin_frame(&mut frame.bytes);
             self.frames.push_back(frame);
         }
         self.frames.back_mut().expect("the queue has a frame")
+    }
+}
+
+/// One publish of a caller that waits. Dropping it cancels the publish, unless it was sent.
+pub(crate) struct Attempt<'a> {
+    queue: &'a PublishQueue,
+    /// Set while the publish has no answer.
+    id: Option<u64>,
+}
+
+impl Attempt<'_> {
+    /// `once` is the key of the publish, or empty.
+    pub(crate) async fn run(
+        &mut self,
+        publish: &Publish<'_>,
+        once: &str,
+    ) -> Result<Outcome, ClientError> {
+        let Queued::Awaits(id, answer) = self.queue.push(publish, once).await? else {
+            return Ok(Outcome::Sent);
+        };
+        self.id = Some(id);
+        let outcome = answer.await.unwrap_or(Ok(Outcome::Unknown));
+        self.id = None;
+        outcome
+    }
+
+    /// Returns false if a node may have received the unanswered publish.
+    pub(crate) fn cancel(&mut self) -> bool {
+        let Some(id) = self.id.take() else { return true };
+        let mut state = self.queue.state.lock();
+        let was_unsent = state.remove_unsent(id).is_some();
+        // The writer may wait for an empty queue to send its bye.
+        state.waker.take().into_iter().for_each(Waker::wake);
+        self.queue.settled.notify_waiters();
+        self.queue.room.notify_waiters();
+        was_unsent
+    }
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        self.cancel();
     }
 }
 
@@ -406,7 +447,7 @@ mod tests {
 
     fn receiver(queued: Queued) -> oneshot::Receiver<Result<Outcome, ClientError>> {
         match queued {
-            Queued::Awaits(answer) => answer,
+            Queued::Awaits(_, answer) => answer,
             other => panic!("{other:?}"),
         }
     }
@@ -419,16 +460,21 @@ mod tests {
     }
 
     #[test]
-    fn abandoned_publish_with_key_is_not_sent() {
-        let (publish_queue, owner) = (PublishQueue::new(1 << 20), AttachmentId(1));
-        let keyed = Publish::new("t", b"keyed").confirm(Confirm::Node);
-        push(&publish_queue, b"before", Confirm::None);
-        drop(publish_queue.try_push_with_key(&keyed, "k").unwrap());
-        push(&publish_queue, b"after", Confirm::None);
-        publish_queue.set_owner(Some(owner));
-        assert!(take(&publish_queue, owner).unwrap().ends_with(b"before"));
-        assert!(take(&publish_queue, owner).unwrap().ends_with(b"after"));
-        assert_eq!(publish_queue.unanswered(owner), 0);
+    fn abandoned_publishes_leave_their_frame() {
+        let [queue, expected] = [(); 2].map(|()| PublishQueue::new(1 << 20));
+        let late = Publish::new("t", b"late").confirm(Confirm::Node);
+        let attempts = ["", "key", ""].map(|once| {
+            let mut attempt = queue.attempt();
+            assert!(futures_util::FutureExt::now_or_never(attempt.run(&late, once)).is_none());
+            push(&queue, b"kept", Confirm::None);
+            push(&expected, b"kept", Confirm::None);
+            attempt
+        });
+        drop(attempts);
+        queue.set_owner(Some(A));
+        expected.set_owner(Some(A));
+        assert_eq!(take(&queue, A).unwrap(), take(&expected, A).unwrap());
+        assert_eq!(queue.unanswered(A), 0);
     }
 
     #[test]

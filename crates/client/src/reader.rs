@@ -11,7 +11,7 @@ use waxwing_base::grpc::MessageSplitter;
 
 /// Size limit for messages from a node. It exceeds the largest payload that a node can be
 /// configured for.
-const FRAME_BYTES_MAX: usize = 64 << 20;
+pub(crate) const FRAME_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Debug)]
 pub(crate) struct Reader {

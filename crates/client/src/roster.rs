@@ -68,6 +68,11 @@ impl Roster {
         self.entries.get(&(key.to_owned(), id.to_owned()))
     }
 
+    pub(crate) fn of_key(&self, key: &str) -> impl Iterator<Item = &PresenceEntry> {
+        let from_key = self.entries.range((key.to_owned(), String::new())..);
+        from_key.map(|(_, entry)| entry).take_while(move |entry| entry.key == key)
+    }
+
     pub fn apply(&mut self, event: PresenceEvent) -> Changes {
         if event.snapshot {
             // An interrupted snapshot never continues, so a snapshot with a new version starts

@@ -97,6 +97,16 @@ impl Batch {
         all.after(self.hidden)
     }
 
+    /// The place of each message, for `message_at`.
+    pub(crate) fn places(&self) -> impl Iterator<Item = Range<usize>> {
+        let mut messages = self.messages();
+        std::iter::from_fn(move || messages.next_range())
+    }
+
+    pub(crate) fn message_at(&self, place: Range<usize>) -> Message<'_> {
+        Message::read(self, place)
+    }
+
     /// Hides all messages with an id up to `last`. Ids rise within a batch, so these messages are
     /// at the start.
     pub(crate) fn hide_through(&mut self, last: &str) {

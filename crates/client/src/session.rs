@@ -36,6 +36,7 @@ use super::message::ServerError;
 use super::scan::Batch;
 pub(crate) use dial::CONNECT_MAX;
 use dial::{Attempt, Dial, Stage};
+pub(crate) use positions::{Positions, position_before};
 use presences::Presences;
 pub(crate) use presences::{PresenceAnswers, PresenceRequest};
 use subscriptions::Subscriptions;
@@ -203,6 +204,23 @@ impl Session {
     /// The batch is delivered.
     pub(crate) fn delivered(&mut self, batch: &Batch) {
         self.subscriptions.receive(batch);
+    }
+
+    pub(crate) fn positions(&self) -> &Positions {
+        self.subscriptions.positions()
+    }
+
+    pub(crate) fn is_subscribed(&self, name: &str, is_pattern: bool) -> bool {
+        self.subscriptions.has(name, is_pattern)
+    }
+
+    pub(crate) fn is_watching(&self, topic: &str) -> bool {
+        self.presences.is_watching(topic)
+    }
+
+    /// Forgets a track or an update that no node has received. Returns whether it did.
+    pub(crate) fn cancel_track(&mut self, call: CallId) -> bool {
+        self.presences.cancel_track(call)
     }
 
     pub(crate) fn session_id(&self) -> &str {

@@ -13,6 +13,7 @@ use crate::scan::Batch;
 const ID_LEN: usize = 26;
 /// Number of characters of an id that name its start.
 const START_LEN: usize = 18;
+const DIGITS: &[u8] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 /// Ids of one start rise in the order of their bytes.
 type Id = [u8; ID_LEN];
@@ -30,9 +31,7 @@ impl Positions {
 
     /// The position as text. Empty: the topic has none.
     pub(crate) fn get(&self, topic: &str) -> String {
-        let ids = self.topics.get(topic).into_iter().flatten();
-        let ids = ids.map(|id| std::str::from_utf8(id).unwrap_or_default());
-        ids.collect::<Vec<_>>().join(".")
+        self.topics.get(topic).map_or_else(String::new, |ids| text(ids))
     }
 
     /// Length of the text that `get` returns.
@@ -44,7 +43,7 @@ impl Positions {
     /// leave out starts that ended long ago. Entries never fall. An empty position means that the
     /// topic has no history.
     pub(crate) fn set(&mut self, topic: &str, position: &str) {
-        let ids = position.split('.').map(|id| Id::try_from(id.as_bytes()).ok());
+        let ids = position.split('.').map(parse);
         let Some(mut ids) = ids.collect::<Option<Vec<_>>>() else {
             self.topics.remove(topic);
             return;
@@ -63,19 +62,68 @@ impl Positions {
 
     /// Notes the messages of a delivered batch.
     pub(crate) fn receive(&mut self, batch: &Batch) {
-        let Some(ids) = self.topics.get_mut(batch.topic()) else { return };
-        let Some(last) = batch.last_id().and_then(|id| Id::try_from(id.as_bytes()).ok()) else {
-            return;
-        };
-        match ids.iter_mut().find(|id| is_same_start(id, &last)) {
-            Some(id) => *id = (*id).max(last),
-            None => ids.push(last),
+        if let Some(ids) = self.topics.get_mut(batch.topic()) {
+            advance(ids, batch.last_id().unwrap_or_default());
+        }
+    }
+
+    /// Notes one delivered message.
+    pub(crate) fn advance(&mut self, topic: &str, id: &str) {
+        if let Some(ids) = self.topics.get_mut(topic) {
+            advance(ids, id);
+        }
+    }
+
+    /// Hides the messages that the topic's position covers.
+    pub(crate) fn hide_covered(&self, batch: &mut Batch) {
+        let Some(ids) = self.topics.get(batch.topic()) else { return };
+        let Some(last) = batch.last_id().and_then(parse) else { return };
+        if let Some(known) = ids.iter().find(|id| is_same_start(id, &last)) {
+            batch.hide_through(std::str::from_utf8(known).unwrap_or_default());
         }
     }
 
     pub(crate) fn remove(&mut self, topic: &str) {
         self.topics.remove(topic);
     }
+}
+
+/// Returns the position before these batches, from the position after them.
+pub(crate) fn position_before(batches: &[Batch], after: &str) -> String {
+    let mut ids: Vec<Id> = after.split('.').filter_map(parse).collect();
+    for message in batches.iter().flat_map(Batch::messages).filter_map(|it| parse(it.id())) {
+        if let Some(id) = ids.iter_mut().find(|id| is_same_start(id, &message) && **id >= message) {
+            *id = previous(message);
+        }
+    }
+    text(&ids)
+}
+
+fn previous(mut id: Id) -> Id {
+    for digit in id.iter_mut().rev() {
+        let lower = DIGITS.iter().rfind(|lower| **lower < *digit);
+        *digit = *lower.unwrap_or(&b'Z');
+        if lower.is_some() {
+            break;
+        }
+    }
+    id
+}
+
+fn advance(ids: &mut Vec<Id>, id: &str) {
+    let Some(last) = parse(id) else { return };
+    match ids.iter_mut().find(|id| is_same_start(id, &last)) {
+        Some(id) => *id = (*id).max(last),
+        None => ids.push(last),
+    }
+}
+
+fn parse(id: &str) -> Option<Id> {
+    id.as_bytes().try_into().ok()
+}
+
+fn text(ids: &[Id]) -> String {
+    String::from_utf8(ids.join(&b'.')).unwrap_or_default()
 }
 
 fn is_same_start(one: &Id, other: &Id) -> bool {
@@ -112,6 +160,14 @@ mod tests {
         }
         positions.receive(&batch("t", "an id of another length"));
         assert_eq!(positions.get("t"), format!("{}.{}", id('A', 7), id('B', 2)));
+    }
+
+    #[test]
+    fn position_before_page_precedes_its_first_messages() {
+        let page = [id('A', 100), id('A', 101), id('B', 7)].map(|id| batch("t", &id));
+        let after = [id('A', 105), id('B', 7), id('C', 3)].join(".");
+        let expected = [id('A', 99).replace('9', "Z"), id('B', 6), id('C', 3)].join(".");
+        assert_eq!(position_before(&page, &after), expected);
     }
 
     #[test]

@@ -9,6 +9,7 @@
 //! The client restores what a node has accepted, and then repeats the pending calls. Replies arrive
 //! in the order of their requests.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -69,6 +70,8 @@ struct PendingCall {
     answers: Vec<Option<Result<String, ServerError>>>,
     left: usize,
     sent_to: Option<AttachmentId>,
+    /// A node may have received the call, also on an earlier attachment.
+    was_sent: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -149,7 +152,28 @@ impl Presences {
         let left = operations.len();
         let answers = vec![None; left];
         let operations = operations.into_iter().map(Some).collect();
-        self.calls.insert(call, PendingCall { operations, answers, left, sent_to: None });
+        self.calls.insert(
+            call,
+            PendingCall { operations, answers, left, sent_to: None, was_sent: false },
+        );
+    }
+
+    pub(crate) fn is_watching(&self, topic: &str) -> bool {
+        self.watches.contains_key(topic)
+    }
+
+    pub(crate) fn cancel_track(&mut self, call: CallId) -> bool {
+        let Entry::Occupied(pending) = self.calls.entry(call) else { return false };
+        let PendingCall { operations, was_sent, .. } = pending.get();
+        if *was_sent || !matches!(operations.first(), Some(Some(Operation::Track { .. }))) {
+            return false;
+        }
+        for operation in pending.remove().operations {
+            if let Some(Operation::Track { tracked, .. }) = operation {
+                self.rejected(&tracked, "cancelled");
+            }
+        }
+        true
     }
 
     fn tracks(&mut self, tracks: Vec<Track>, update: bool) -> Vec<Operation> {
@@ -185,7 +209,7 @@ impl Presences {
         for (&call, pending) in
             self.calls.iter_mut().filter(|(_, pending)| pending.sent_to.is_none())
         {
-            pending.sent_to = Some(to);
+            (pending.sent_to, pending.was_sent) = (Some(to), true);
             for (at, operation) in pending.operations.iter().enumerate() {
                 let Some(operation) = operation else { continue };
                 let id = next_id(ids);
@@ -306,7 +330,7 @@ impl Presences {
         let mut watching = None;
         match (operation, error) {
             (Operation::Track { tracked, .. }, None) => self.accepted(tracked),
-            (Operation::Track { tracked, .. }, Some(error)) => self.rejected(&tracked, &error),
+            (Operation::Track { tracked, .. }, Some(error)) => self.rejected(&tracked, &error.code),
             // An earlier request may have been accepted since the call.
             (Operation::Untrack(untrack), _) => {
                 self.tracked.remove(&Name::of(&untrack.topic, &untrack.key, &untrack.id));
@@ -339,10 +363,10 @@ impl Presences {
     }
 
     /// Returns to what the node lists, unless a newer request is pending.
-    fn rejected(&mut self, tracked: &Tracked, error: &ServerError) {
+    fn rejected(&mut self, tracked: &Tracked, code: &str) {
         let name = tracked.name();
         let Some(presence) = self.tracked.get_mut(&name) else { return };
-        if matches!(error.code.as_str(), "not_tracked" | "not_owner") {
+        if matches!(code, "not_tracked" | "not_owner") {
             presence.listed = None;
         }
         if presence.requested.revision != tracked.revision {
@@ -395,5 +419,24 @@ impl Operation {
             }
             Self::Unwatch { topic } => Request::Unwatch { id, topic: topic.clone() },
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_unsent_tracks_can_be_cancelled() {
+        let (mut presences, mut ids) = (Presences::default(), 0);
+        presences.add_call(1, PresenceRequest::Track(vec![Track::new("t", "sent")]));
+        presences.unsent(AttachmentId(1), &mut ids);
+        presences.lost(AttachmentId(1));
+        presences.add_call(2, PresenceRequest::Track(vec![Track::new("t", "unsent")]));
+        presences.add_call(3, PresenceRequest::Untrack(Untrack::new("t", "other")));
+        assert_eq!([1, 2, 3].map(|call| presences.cancel_track(call)), [false, true, false]);
+        let requests = presences.unsent(AttachmentId(2), &mut ids);
+        assert!(matches!(requests[..], [Request::Track { .. }, Request::Untrack { .. }]));
+        assert_eq!(Vec::from_iter(presences.tracked.keys().map(|name| &name.key)), ["sent"]);
     }
 }

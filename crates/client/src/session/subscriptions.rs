@@ -87,6 +87,14 @@ impl Subscriptions {
         !self.calls.is_empty() || !self.sent.is_empty()
     }
 
+    pub(crate) fn positions(&self) -> &Positions {
+        &self.positions
+    }
+
+    pub(crate) fn has(&self, name: &str, is_pattern: bool) -> bool {
+        if is_pattern { self.patterns.contains(name) } else { self.topics.contains(name) }
+    }
+
     pub(crate) fn add_call(&mut self, call: CallId, request: SubscriptionRequest) {
         if request.unsubscribe {
             self.forget(&request);

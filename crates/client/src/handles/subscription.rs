@@ -1,0 +1,152 @@
+//! A subscription with its own queue, replay and positions.
+
+use std::collections::VecDeque;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use futures_util::Stream;
+use futures_util::future::{BoxFuture, try_join_all};
+
+use super::{Connection, HandleId, OwnedMessage, Update};
+use crate::Error;
+use crate::feed::Feed;
+use crate::inbox::{Inbox, Item};
+
+/// A subscribe that begins when you await it.
+#[derive(Debug)]
+#[must_use = "await it to subscribe"]
+pub struct SubscribeBuilder {
+    pub(super) connection: Connection,
+    topics: Vec<String>,
+    patterns: Vec<String>,
+    since: String,
+}
+
+/// A stream of messages and gaps. Dropping it unsubscribes.
+///
+/// A reader that falls behind by `Options::inbox_bytes` catches up from history, or receives a gap.
+/// The stream ends when the connection closes, and after an error, such as a lost right.
+#[derive(Debug)]
+#[must_use = "dropping a subscription ends it"]
+pub struct Subscription {
+    pub(super) connection: Connection,
+    pub(super) id: HandleId,
+    pub(super) feed: Feed,
+    /// The rest of the current batch.
+    messages: VecDeque<OwnedMessage>,
+}
+
+impl Connection {
+    /// Subscribes to a topic. All messages that are published after the call has returned arrive.
+    pub fn subscribe(&self, topic: impl Into<String>) -> SubscribeBuilder {
+        SubscribeBuilder::new(self).topic(topic)
+    }
+
+    /// Subscribes to all topics that match a glob, such as `room:*`.
+    pub fn subscribe_pattern(&self, pattern: impl Into<String>) -> SubscribeBuilder {
+        SubscribeBuilder::new(self).pattern(pattern)
+    }
+}
+
+impl SubscribeBuilder {
+    fn new(connection: &Connection) -> Self {
+        let (topics, patterns, since) = Default::default();
+        Self { connection: connection.clone(), topics, patterns, since }
+    }
+
+    /// Adds a topic.
+    pub fn topic(mut self, topic: impl Into<String>) -> Self {
+        self.topics.push(topic.into());
+        self
+    }
+
+    /// Adds a pattern.
+    pub fn pattern(mut self, pattern: impl Into<String>) -> Self {
+        self.patterns.push(pattern.into());
+        self
+    }
+
+    /// Begins with the history after a position, a time, an age like `5m`, or with a number of
+    /// messages. An empty text requests no history.
+    pub fn since(self, since: impl Into<String>) -> Self {
+        Self { since: since.into(), ..self }
+    }
+
+    pub(super) async fn open(self) -> Result<Subscription, Error> {
+        let Self { connection, topics, patterns, since } = self;
+        if topics.is_empty() && !since.is_empty() {
+            return Err(Error::new("invalid", "a pattern has no history; remove `since`"));
+        }
+        let inbox = Arc::new(Inbox::new(topics, connection.inbox_bytes));
+        let queries = connection.client.queries();
+        let feed = Feed::new(inbox.clone(), queries.clone());
+        let (id, reply) = connection.router.lock().subscribe(inbox.clone(), patterns);
+        let mut subscription = Subscription { connection, id, feed, messages: VecDeque::new() };
+        for result in reply.await.map_err(|_| Error::closed())?? {
+            result.error.map_or(Ok(()), Err)?;
+        }
+        if since.is_empty() {
+            subscription.feed.begin();
+            return Ok(subscription);
+        }
+        // A number or an age would select other messages at the first read of the stream.
+        let read = |topic: &String| queries.clone().history(topic.clone(), since.clone());
+        for page in try_join_all(inbox.topics.iter().map(read)).await? {
+            subscription.feed.begin_with(&since, page);
+        }
+        Ok(subscription)
+    }
+}
+
+impl IntoFuture for SubscribeBuilder {
+    type Output = Result<Subscription, Error>;
+    type IntoFuture = BoxFuture<'static, Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async { self.connection.clone().in_time(self.open()).await })
+    }
+}
+
+impl Subscription {
+    /// Returns the next item of the stream. Dropping the future loses none.
+    pub async fn next(&mut self) -> Option<Result<Update, Error>> {
+        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
+    }
+
+    /// The position after the last returned message, for a later `since`. `None` without history.
+    pub fn position(&self, topic: &str) -> Option<String> {
+        Some(self.feed.positions.get(topic)).filter(|position| !position.is_empty())
+    }
+}
+
+impl Stream for Subscription {
+    type Item = Result<Update, Error>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        loop {
+            if let Some(message) = self.messages.pop_front() {
+                self.feed.positions.advance(message.topic(), message.id());
+                return Poll::Ready(Some(Ok(Update::Message(message))));
+            }
+            self.messages.shrink_to(16);
+            match ready!(self.feed.poll_next(cx)?) {
+                Some(Item::Batch(batch)) => {
+                    let message = |place| OwnedMessage { batch: batch.clone(), place };
+                    self.messages.extend(batch.places().map(message));
+                }
+                Some(Item::Gap(gap)) => return Poll::Ready(Some(Ok(Update::Gap(gap)))),
+                Some(Item::Presence(update)) => return Poll::Ready(Some(Ok(update))),
+                Some(Item::Mark { .. }) => {}
+                None => return Poll::Ready(None),
+            }
+        }
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.connection.router.lock().unsubscribe(self.id);
+    }
+}
