@@ -104,6 +104,9 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build"])
         .last(),
     step("latest-program", "build the latest release", released::build).if_needed().idle(),
+    step("rust-gateway", "lint and build the example of a gateway", rust_gateway)
+        .if_needed()
+        .idle(),
     step("lints", "format and clippy", lints).idle(),
     step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
     step("platforms", "cargo check for macOS and for ARM", platforms)
@@ -230,6 +233,10 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["latest-program", "build", "pip"])
         .lanes(1)
         .node_client(NodeClient::Read),
+    step("gateways", "the gateways in Rust and Go through a drain and a kill", gateways)
+        .if_changed(&[SERVER, CLIENTS])
+        .needs(&["rust-gateway", "build", "npm"])
+        .lanes(1),
     step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
         .if_changed(&[SERVER, CLIENTS])
         .needs(&["build", "pip"])
@@ -308,6 +315,10 @@ const DEBIAN: &[Need] = &[
     required(
         "command -v protoc && command -v protoc-gen-go && test -d /usr/include/google/protobuf",
         "protobuf-compiler protoc-gen-go libprotobuf-dev",
+    ),
+    required(
+        "test -d /usr/share/gocode/src/github.com/gorilla/websocket",
+        "golang-github-gorilla-websocket-dev",
     ),
     // For the container image.
     optional("command -v buildah && command -v umoci && command -v runc", "buildah umoci runc"),
@@ -551,15 +562,34 @@ fn troubles() -> Result<()> {
     python("scripts/checks/contract.py --load")
 }
 
+fn rust_gateway() -> Result<()> {
+    install_linters()?;
+    let folder = Path::new("examples/rust-gateway");
+    let cargo =
+        |words| command(words).current_dir(folder).env("CARGO_TARGET_DIR", target("gateway")).run();
+    let all = ["cargo fmt --check", "cargo clippy --no-deps -- -Dwarnings", "cargo build"];
+    let (lock_file, build) = (folder.join("Cargo.lock"), || all.into_iter().try_for_each(cargo));
+    Cache::open()?.with_dependencies("gateway", &lock_file, &target("gateway/debug"), build)
+}
+
+fn gateways() -> Result<()> {
+    const CHECK: &str = "scripts/checks/gateways.mjs";
+    let (go, rust) = (target("ci/go-gateway"), target("gateway/debug/gateway"));
+    script(ESLINT).arg(CHECK).run()?;
+    script("clients/go/scripts/build-gateway.sh").arg(&go).run()?;
+    [go, rust].iter().try_for_each(|gateway| script(CHECK).arg(node()).arg(gateway).run())
+}
+
 fn recipes() -> Result<()> {
     eslint("scripts/checks/recipes").and(with_node("scripts/checks/recipes/run.mjs"))
 }
 
+const ESLINT: &str =
+    "clients/typescript/node_modules/.bin/eslint -c clients/typescript/eslint.config.mjs";
+
 /// Lints the modules of a folder with the rules of the client for Node.js.
 pub(super) fn eslint(folder: &str) -> Result<()> {
-    script("clients/typescript/node_modules/.bin/eslint -c clients/typescript/eslint.config.mjs")
-        .arg(format!("{folder}/*.mjs"))
-        .run()
+    script(ESLINT).arg(format!("{folder}/*.mjs")).run()
 }
 
 fn requests() -> Result<()> {
