@@ -413,3 +413,30 @@ fn writer_presence_is_on_node_of_last_request() {
     nodes.sync();
     assert_eq!(owning(&nodes), Vec::<String>::new());
 }
+
+#[test]
+fn release_during_move_keeps_its_linger() {
+    let mut nodes = Nodes::new(2);
+    nodes.track(0, &owner(1, 1, 5_000), &track("ann", "1", "x", 1));
+    nodes.sync();
+    nodes.on(1, |node, now, diff| node.attached(&owner(1, 2, 5_000), now, diff));
+    // a withdraws its claim, but b releases the presence before it learns that.
+    nodes.pull_all(0, 1);
+    nodes.on(1, |node, now, diff| node.untrack(session(1), &untrack("ann", "1", 5_000), now, diff));
+    for (ms, listed) in [(4_000, 1), (2_000, 0)] {
+        nodes.sleep(ms);
+        nodes.sync();
+        assert_eq!([nodes.list(0).len(), nodes.list(1).len()], [listed; 2]);
+    }
+}
+
+/// The session may have tracked the presence again on a node that was then killed.
+#[test]
+fn update_of_released_presence_is_not_tracked() {
+    let (mut nodes, ann) = (Nodes::new(2), track("ann", "1", "x", 1));
+    nodes.track(0, &owner(1, 1, 5_000), &ann);
+    nodes.on(0, |node, now, diff| node.untrack(session(1), &untrack("ann", "1", 5_000), now, diff));
+    nodes.sync();
+    let restored = nodes.on(1, |node, now, diff| node.update(&owner(1, 2, 5_000), &ann, now, diff));
+    assert_eq!(restored, Err(TrackError::NotTracked));
+}

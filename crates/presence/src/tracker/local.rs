@@ -174,6 +174,7 @@ impl Tracker {
         let found = self.set.find(&track.topic, &track.key, id);
         let presence = found.ok_or(TrackError::NotTracked)?;
         let winner = self.order().best(visible(&self.set, presence));
+        let winner = winner.filter(|(_, slot)| slot.claim.session() != NO_SESSION);
         let (_, winner) = winner.ok_or(TrackError::NotTracked)?;
         if winner.claim.session() != owner.session {
             return Err(TrackError::NotOwner);

@@ -10,7 +10,7 @@ use super::super::order::{Order, visible};
 use super::super::replica::ReplicaStatus;
 use super::super::sessions::SessionState;
 use super::super::set::Slot;
-use super::super::{Fields, InjectedBug, Owner, RequestStamp, Tracker, UntrackRecord};
+use super::super::{Fields, InjectedBug, NO_SESSION, Owner, RequestStamp, Tracker, UntrackRecord};
 use crate::ids::{PresenceId, SlotId};
 
 /// Change that the ownership rules require.
@@ -159,7 +159,10 @@ impl Tracker {
         // of the same session either. The other node has to see this claim first, and then claims
         // again.
         let older = best.claim.session() == own.claim.session() && Order::is_later(own, best);
-        if older || !order.between(best, own) {
+        // A released claim loses to any session, but the lower claim may already have yielded to it.
+        let is_lower =
+            own.claim.session() == NO_SESSION && best.claim.number() < own.claim.number();
+        if older || is_lower || !order.between(best, own) {
             return None;
         }
         if self.injected_bug == Some(InjectedBug::LingerNotCancelled) && self.lingers(slot) {
