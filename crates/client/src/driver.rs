@@ -301,6 +301,8 @@ impl Driver {
             // After a reconnect, the session reports gaps itself, only for names that need one.
             ServerEvent::Gap(gap) if gap.reason == GapReason::Reconnected => {}
             ServerEvent::Gap(gap) => self.deliver_or_hold(id, HeldEvent::Event(Event::Gap(gap))),
+            // The held snapshot of the new attachment would undo this later change.
+            ServerEvent::Presence(_) if self.session.is_replacing(id) => {}
             ServerEvent::Presence(event) => {
                 self.deliver_or_hold(id, HeldEvent::Event(Event::Presence(event)));
             }

@@ -134,7 +134,13 @@ impl Session {
             }
             Input::Connected(id) => self.connected(id, now),
             Input::Welcomed(id, welcome) => self.welcomed(id, welcome, now),
-            Input::Replied(id, reply) => self.replied(id, reply, now),
+            Input::Replied(id, reply) => {
+                let answered = reply.id;
+                self.replied(id, reply, now);
+                for request in self.presences.after_reply(id, answered, &mut self.ids) {
+                    self.outputs.push_back(Output::Send { attachment: id, request });
+                }
+            }
             Input::GoAway(id, go_away) => self.on_go_away(id, go_away),
             Input::Endpoints(addresses) => self.endpoints = addresses,
             Input::Ended(id, end) => self.ended(id, end, now),
@@ -204,6 +210,11 @@ impl Session {
     /// The batch is delivered.
     pub(crate) fn delivered(&mut self, batch: &Batch) {
         self.subscriptions.receive(batch);
+    }
+
+    /// Whether the session is moving to a newer attachment than this one.
+    pub(crate) fn is_replacing(&self, attachment: AttachmentId) -> bool {
+        self.next.as_ref().is_some_and(|next| next.id != attachment)
     }
 
     pub(crate) fn positions(&self) -> &Positions {
@@ -276,7 +287,9 @@ impl Session {
                 Some(_) => {}
                 None => {
                     let next = next.id;
-                    let answered = !self.awaits(next);
+                    // A busy client always has later calls without an answer.
+                    let answered = !self.subscriptions.is_restoring(next)
+                        && !self.presences.is_restoring(next);
                     if answered || self.overlap_until <= now {
                         self.leaving = Some(now + FLUSH_MAX);
                         let request = Request::Bye { keep_session: true };

@@ -603,6 +603,7 @@ def newest_handle_owns_a_presence(run: Run) -> None:
     client.needs("handles")
     client("watch room")
     client("track old room ann tab")
+    client.expect("joined room ann")
     client("track new room ann tab")
     client("update old late")
     client("end old 0")

@@ -10,12 +10,18 @@
 //! in the order of their requests.
 
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
+
+use waxwing_base::types::Time;
 
 use super::{AttachmentId, CallId, Reply, Request, is_superseded, next_id};
 use crate::message::ServerError;
 use crate::presence::{Track, Untrack};
+
+/// A node that is killed may not have passed on the untracks of this last time.
+const UNTRACKS_KEPT: Duration = Duration::from_secs(5);
 
 /// A call about presence.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +43,11 @@ pub(crate) struct Presences {
     /// Watched topics. True: the watch reports only counts.
     watches: BTreeMap<String, bool>,
     revisions: u64,
+    /// The last answered untracks. A resumed session repeats them.
+    untracked: VecDeque<(Time, Untrack)>,
+    /// The watches follow the reply to this update. An earlier snapshot would lack the presences
+    /// that the client has to track again.
+    watches_after: Option<u64>,
     calls: BTreeMap<CallId, PendingCall>,
     /// Unanswered requests, by id.
     sent: HashMap<u64, Sent, foldhash::fast::FixedState>,
@@ -241,6 +252,31 @@ impl Presences {
             self.sent.insert(id, Sent { to, purpose });
             requests.push(tracked.request(id, resumed));
         }
+        self.watches_after = (resumed && !requests.is_empty()).then_some(*ids);
+        for (_, untrack) in self.untracked.iter().rev().filter(|_| resumed) {
+            if !self.tracked.contains_key(&Name::of(&untrack.topic, &untrack.key, &untrack.id)) {
+                requests.push(Request::Untrack { id: next_id(ids), untrack: untrack.clone() });
+            }
+        }
+        if self.watches_after.is_none() {
+            requests.extend(self.restore_watches(to, ids));
+        }
+        requests
+    }
+
+    /// Returns the watches that have waited for this reply.
+    pub(crate) fn after_reply(
+        &mut self,
+        to: AttachmentId,
+        reply: u64,
+        ids: &mut u64,
+    ) -> Vec<Request> {
+        let due = self.watches_after.take_if(|last| *last == reply);
+        due.map_or_else(Vec::new, |_| self.restore_watches(to, ids))
+    }
+
+    fn restore_watches(&mut self, to: AttachmentId, ids: &mut u64) -> Vec<Request> {
+        let mut requests = Vec::with_capacity(self.watches.len());
         for (topic, &counts_only) in &self.watches {
             let id = next_id(ids);
             self.sent
@@ -268,7 +304,7 @@ impl Presences {
         ]
     }
 
-    pub(crate) fn on_reply(&mut self, reply: Reply, ids: &mut u64) -> PresenceAnswered {
+    pub(crate) fn on_reply(&mut self, reply: Reply, ids: &mut u64, now: Time) -> PresenceAnswered {
         let Some(Sent { to, purpose }) = self.sent.remove(&reply.id) else {
             return PresenceAnswered::Unrelated(reply);
         };
@@ -307,7 +343,9 @@ impl Presences {
                 self.tracked.remove(&name);
                 PresenceAnswered::Refused { topic: name.topic, error }
             }
-            Purpose::Operation { call, at } => self.operation_answered(call, at, error, reference),
+            Purpose::Operation { call, at } => {
+                self.operation_answered(call, at, error, reference, now)
+            }
         }
     }
 
@@ -317,6 +355,7 @@ impl Presences {
         at: usize,
         error: Option<ServerError>,
         reference: String,
+        now: Time,
     ) -> PresenceAnswered {
         let Some(pending) = self.calls.get_mut(&call) else {
             return PresenceAnswered::NoEffect;
@@ -334,6 +373,9 @@ impl Presences {
             // An earlier request may have been accepted since the call.
             (Operation::Untrack(untrack), _) => {
                 self.tracked.remove(&Name::of(&untrack.topic, &untrack.key, &untrack.id));
+                let old = self.untracked.partition_point(|(time, _)| *time + UNTRACKS_KEPT < now);
+                self.untracked.drain(..old);
+                self.untracked.push_back((now, untrack));
             }
             (Operation::Watch { topic, counts_only }, None) => {
                 self.watches.insert(topic.clone(), counts_only);
@@ -377,6 +419,11 @@ impl Presences {
         } else {
             self.tracked.remove(&name);
         }
+    }
+
+    pub(crate) fn is_restoring(&self, attachment: AttachmentId) -> bool {
+        let is_call = |sent: &Sent| matches!(sent.purpose, Purpose::Operation { .. });
+        self.sent.values().any(|sent| sent.to == attachment && !is_call(sent))
     }
 
     pub(crate) fn awaits(&self, attachment: AttachmentId) -> bool {

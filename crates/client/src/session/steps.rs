@@ -108,7 +108,7 @@ impl Session {
             *fence = None;
             return;
         }
-        let reply = match self.presences.on_reply(reply, &mut self.ids) {
+        let reply = match self.presences.on_reply(reply, &mut self.ids, now) {
             PresenceAnswered::Unrelated(reply) => reply,
             PresenceAnswered::NoEffect => return,
             PresenceAnswered::Call { call, answers } => {

@@ -277,6 +277,11 @@ impl Subscriptions {
         self.positions.receive(batch);
     }
 
+    pub(crate) fn is_restoring(&self, attachment: AttachmentId) -> bool {
+        let is_call = |sent: &Sent| matches!(sent.purpose, Purpose::Call(_));
+        self.sent.values().any(|sent| sent.to == attachment && !is_call(sent))
+    }
+
     pub(crate) fn awaits(&self, attachment: AttachmentId) -> bool {
         self.sent.values().any(|sent| sent.to == attachment)
     }

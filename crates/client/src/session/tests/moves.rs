@@ -16,8 +16,8 @@ fn move_leaves_old_node_after_subscribing() {
         script.handle(welcomed(2, "b", true, &["b:1"])),
         ["publishes Some(2)", "2 subscribe #10 [\"t\"] []", "2 subscribe #12 [\"v\"] []"]
     );
-    assert_eq!(script.handle(replied(2, 10)), NOTHING);
-    assert_eq!(script.handle(replied(2, 12)), ["answer 2 ok", "1 bye keep true"]);
+    assert_eq!(script.handle(replied(2, 10)), ["1 bye keep true"]);
+    assert_eq!(script.handle(replied(2, 12)), ["answer 2 ok"]);
     assert_eq!(script.handle(Input::Ended(id(1), Ok(()))), ["drop 1", "moved a b", "deliver 2"]);
     assert!(!script.session.is_busy());
     assert_eq!(script.session.node(), Some("b"));

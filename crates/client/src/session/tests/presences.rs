@@ -38,22 +38,21 @@ fn resumed_session_updates_or_tracks_presences() {
     script.handle(Input::Connected(id(2)));
     assert_eq!(
         script.handle(welcomed(2, "b", true, &["a:1", "b:1"]))[2..],
-        [
-            "publishes Some(2)",
-            "2 update #12 room/alice r1",
-            "2 update #14 room/bob r2",
-            "2 watch #16 room",
-        ]
+        ["publishes Some(2)", "2 update #12 room/alice r1", "2 update #14 room/bob r2",]
     );
-    assert_eq!(script.handle(refused(2, 12, "not_tracked")), ["2 track #18 room/alice r1"]);
+    assert_eq!(script.handle(refused(2, 12, "not_tracked")), ["2 track #16 room/alice r1"]);
     // Another session has taken bob over, so the client never tracks him again.
-    assert_eq!(script.handle(refused(2, 14, "not_owner")), ["refused Some(\"room\") not_owner"]);
-    assert_eq!(script.handle(done(2, 18, "A")), NOTHING);
-    assert_eq!(script.handle(done(2, 16, "")), ["watching 2 room"]);
+    assert_eq!(
+        script.handle(refused(2, 14, "not_owner")),
+        ["refused Some(\"room\") not_owner", "2 watch #18 room"]
+    );
+    assert_eq!(script.handle(done(2, 16, "A")), NOTHING);
+    assert_eq!(script.handle(done(2, 18, "")), ["watching 2 room"]);
     script.handle(broke(2));
     script.handle(Input::Connected(id(3)));
     let outputs = script.handle(welcomed(3, "a", true, &["a:1"]));
-    assert_eq!(outputs[3..], ["3 update #22 room/alice r1", "3 watch #24 room"]);
+    assert_eq!(outputs[3..], ["3 update #22 room/alice r1"]);
+    assert_eq!(script.handle(done(3, 22, "A")), ["3 watch #24 room"]);
 }
 
 #[test]
@@ -78,15 +77,10 @@ fn calls_without_connection_go_to_next_node() {
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
     assert_eq!(
         outputs[3..],
-        [
-            "2 update #12 room/bob r2",
-            "2 watch #14 room",
-            "2 untrack #16 room/alice",
-            "2 update #18 room/bob r3",
-        ]
+        ["2 update #12 room/bob r2", "2 untrack #14 room/alice", "2 update #16 room/bob r3",]
     );
-    assert_eq!(script.handle(done(2, 16, "")), ["answer 3 ok "]);
-    assert_eq!(script.handle(done(2, 18, "B2")), ["answer 4 ok B2"]);
+    assert_eq!(script.handle(done(2, 14, "")), ["answer 3 ok "]);
+    assert_eq!(script.handle(done(2, 16, "B2")), ["answer 4 ok B2"]);
 }
 
 #[test]
@@ -101,8 +95,8 @@ fn rejected_track_is_dropped_and_revisions_are_stable() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
-    let expected = ["2 update #18 room/alice r1", "2 update #20 room/bob r2", "2 watch #22 room"];
-    assert_eq!(outputs[3..6], expected);
+    let expected = ["2 update #18 room/alice r1", "2 update #20 room/bob r2"];
+    assert_eq!(outputs[3..5], expected);
 }
 
 #[test]
@@ -158,7 +152,7 @@ fn presence_is_restored_if_any_request_succeeded() {
 }
 
 #[test]
-fn untracked_presence_is_not_restored() {
+fn resumed_session_repeats_last_untracks() {
     let mut script = Script::started(&["a:1"]);
     script.handle(presence(1, PresenceRequest::Track(vec![track("carol", "1")])));
     let untrack = crate::Untrack::new("room", "carol");
@@ -167,7 +161,7 @@ fn untracked_presence_is_not_restored() {
     assert_eq!(script.handle(done(1, 4, "C")), ["answer 1 ok C"]);
     assert_eq!(script.handle(done(1, 6, "")), ["answer 2 ok "]);
     script.handle(refused(1, 8, "metadata_too_large"));
-    assert_eq!(restored(&mut script, 1), NOTHING);
+    assert_eq!(restored(&mut script, 1), ["2 untrack #12 room/carol"]);
 }
 
 #[test]
@@ -178,11 +172,11 @@ fn restored_presence_survives_newer_revision() {
     // The node has accepted the change, but its reply is lost.
     assert_eq!(
         restored(&mut script, 1),
-        ["2 update #14 room/alice r1", "2 update #16 room/bob r2", "2 track #20 room/alice r3"]
+        ["2 update #14 room/alice r1", "2 update #16 room/bob r2", "2 track #18 room/alice r3"]
     );
     assert_eq!(script.handle(refused(2, 14, "older_revision")), NOTHING);
-    assert_eq!(script.handle(done(2, 20, "A2")), ["answer 3 ok A2"]);
-    let expected = ["3 update #24 room/alice r3", "3 update #26 room/bob r2"];
+    assert_eq!(script.handle(done(2, 18, "A2")), ["answer 3 ok A2"]);
+    let expected = ["3 update #22 room/alice r3", "3 update #24 room/bob r2"];
     assert_eq!(restored(&mut script, 2), expected);
 }
 
@@ -207,8 +201,8 @@ fn superseded_attachment_ends_no_presence() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     script.handle(welcomed(2, "b", true, &["b:1"]));
-    for request in [12, 14, 16] {
-        assert_eq!(script.handle(refused(2, request, "superseded")), NOTHING);
+    for (request, sent) in [(12, &[][..]), (14, &["2 watch #16 room"]), (16, &[])] {
+        assert_eq!(script.handle(refused(2, request, "superseded")), sent);
     }
     let expected = ["3 update #20 room/alice r1", "3 update #22 room/bob r2"];
     assert_eq!(restored(&mut script, 2), expected);
