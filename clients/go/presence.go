@@ -14,12 +14,22 @@ import (
 	"waxwing.invalid/waxwing/internal/pb"
 )
 
+// A node that is killed may not have passed on the untracks of this last time.
+const untracksKept = 5 * time.Second
+
 type presenceName struct{ topic, key, id string }
+
+type answeredUntrack struct {
+	name    presenceName
+	message *pb.Request
+	at      time.Time
+}
 
 type presences struct {
 	tracked  map[presenceName]*pb.TrackRequest // the last request that a node has accepted
 	handles  map[presenceName][]*Tracked       // the open ones; the last one owns the presence
 	ending   map[presenceName]*pb.Request      // untracks without a reply
+	ended    []answeredUntrack                 // oldest first; a resumed session repeats them
 	watches  map[string]*watch
 	revision uint64 // rises over all presences, so that nodes recognise repeated requests
 }
@@ -138,12 +148,32 @@ func (c *Client) untrack(s *stream, name presenceName) {
 	s.ask(message, func(reply *pb.Reply) {
 		// While the session moves, the next node may have copied the presence already.
 		if c.presences.ending[name] == message && s == c.session.sender {
-			delete(c.presences.ending, name)
+			c.presences.setEnded(name, time.Now())
 		}
 		if err := refused(reply.Error); err != nil && !hasCode(err, "not_tracked", "not_owner") {
 			c.warn("%s can't leave %s: %v", name.key, name.topic, err)
 		}
 	})
+}
+
+func (p *presences) setEnded(name presenceName, now time.Time) {
+	p.ended = append(p.ended, answeredUntrack{name, p.ending[name], now})
+	delete(p.ending, name)
+	for now.Sub(p.ended[0].at) > untracksKept {
+		shift(&p.ended)
+	}
+}
+
+func (p *presences) repeatUntracks(s *stream) {
+	last := map[presenceName]*pb.Request{}
+	for _, untrack := range p.ended {
+		last[untrack.name] = untrack.message
+	}
+	for name, message := range last {
+		if p.tracked[name] == nil && p.handles[name] == nil && p.ending[name] == nil {
+			s.ask(message, nil)
+		}
+	}
 }
 
 func trackRequest(track *pb.TrackRequest, isUpdate bool) *pb.Request {
@@ -154,22 +184,34 @@ func trackRequest(track *pb.TrackRequest, isUpdate bool) *pb.Request {
 }
 
 func (c *Client) restorePresences(s *stream) {
+	if s.welcome.Resumed {
+		c.presences.repeatUntracks(s)
+	}
 	for name := range c.presences.ending {
 		c.untrack(s, name)
 	}
 	for name := range c.presences.tracked {
 		c.restorePresence(s, name, s.welcome.Resumed)
 	}
+	c.restoreWatches(s)
+}
+
+// restoreWatches does nothing before the last update has its reply. An earlier snapshot would lack
+// the presences that the client has to track again.
+func (c *Client) restoreWatches(s *stream) {
+	if s.updating > 0 {
+		return
+	}
 	for _, w := range c.presences.watches {
 		if w.isAccepted {
-			s.ask(w.request(), w.endIfRefused)
+			s.restore(w.request(), w.endIfRefused)
 		}
 	}
 }
 
 func (c *Client) restorePresence(s *stream, name presenceName, isUpdate bool) {
 	track := c.presences.tracked[name]
-	s.ask(trackRequest(track, isUpdate), func(reply *pb.Reply) {
+	r := s.restore(trackRequest(track, isUpdate), func(reply *pb.Reply) {
 		switch code := reply.Error.GetCode(); {
 		case code == "" || code == "older_revision" || c.presences.tracked[name] != track:
 		case code == "not_tracked" && isUpdate:
@@ -179,7 +221,14 @@ func (c *Client) restorePresence(s *stream, name presenceName, isUpdate bool) {
 				c.warn("%s is not in %s: %v", name.key, name.topic, refused(reply.Error))
 			}
 		}
+		if isUpdate {
+			s.updating--
+			c.restoreWatches(s)
+		}
 	})
+	if isUpdate && r.err == nil {
+		s.updating++
+	}
 }
 
 // Who returns the people in a topic, ordered by key.

@@ -115,7 +115,7 @@ func (c *Client) attach(ctx context.Context, address string, old *stream) (*stre
 // takeOver ends old when next has the subscriptions. It fails if next has ended instead.
 func (c *Client) takeOver(old, next *stream) error {
 	c.waitFor(overlapMax, func() bool {
-		return old.isEnded || next.isIdle() || next.heldBytes > heldBytesMax
+		return old.isEnded || next.isEnded || next.restoring == 0 || next.heldBytes > heldBytesMax
 	})
 	if next.isEnded && !old.isEnded {
 		return errUnsent
@@ -154,6 +154,10 @@ func (c *Client) ask(
 		s, err := c.ready(ctx, &c.session.sender)
 		if err != nil {
 			return nil, err
+		}
+		if message.GetWatch() != nil && s.updating > 0 { // See restoreWatches.
+			c.pause()
+			continue
 		}
 		reply, err := s.await(ctx, s.ask(message, func(reply *pb.Reply) {
 			if reply.Error == nil && s == c.session.newest {

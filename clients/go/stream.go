@@ -54,6 +54,9 @@ type stream struct {
 	isSession    bool // the messages without a reply are publishes
 	isSuperseded bool // the node discards requests, because the session has a newer stream
 
+	restoring int // unanswered requests that restore the session
+	updating  int // those of them that update a presence; watches wait for these
+
 	isHolding bool // events wait until deliver
 	held      []func()
 	heldBytes int
@@ -163,6 +166,18 @@ func (s *stream) ask(message *pb.Request, onReply func(*pb.Reply)) *request {
 	return r
 }
 
+// restore is ask for a request that a move waits for.
+func (s *stream) restore(message *pb.Request, onReply func(*pb.Reply)) *request {
+	r := s.ask(message, func(reply *pb.Reply) {
+		s.restoring--
+		onReply(reply)
+	})
+	if r.err == nil {
+		s.restoring++
+	}
+	return r
+}
+
 // tell queues a request that needs no reply.
 func (s *stream) tell(message *pb.Request) error {
 	if message.GetPublish() == nil && message.GetRespond() == nil {
@@ -243,7 +258,7 @@ func (s *stream) await(ctx context.Context, r *request) (*pb.Reply, error) {
 func (s *stream) settle(r *request, reply *pb.Reply, err error) {
 	r.reply, r.err = reply, err
 	r.done.notify()
-	if delete(s.pending, r.id); s.isIdle() && (s.mustLeave || s.isHolding) {
+	if delete(s.pending, r.id); s.isIdle() && s.mustLeave {
 		s.client.changed.notify()
 	}
 }
@@ -403,6 +418,11 @@ func (s *stream) onEvent(event *pb.Event) {
 		c.endpoints = kind.Endpoints.Addresses
 	case *pb.Event_Reply:
 		s.onReply(kind.Reply)
+	case *pb.Event_Presence:
+		// The snapshots of a newer stream would undo later changes from this one.
+		if s.isHolding || s == c.session.newest {
+			s.inOrder(func() { s.receive(event) })
+		}
 	default:
 		s.inOrder(func() { s.receive(event) })
 	}

@@ -126,7 +126,7 @@ func (c *Client) restorePart(s *stream, interests []*interest) {
 			part[0].end(err)
 		}
 	}
-	r := s.ask(subscribeTo(names), func(reply *pb.Reply) {
+	r := s.restore(subscribeTo(names), func(reply *pb.Reply) {
 		if reply.Error != nil {
 			fail(refused(reply.Error))
 		} else {
