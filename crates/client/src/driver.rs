@@ -27,8 +27,8 @@ use super::session::{
 };
 use super::{codec, connect};
 use crate::ClientTls;
+use crate::catch_up::CatchUp;
 use crate::connect::{error_code, reason, status_reason};
-use crate::detours::Detours;
 use crate::dial_options::DialOptions;
 use crate::handles::{HandleId, Router};
 use crate::queries::Queries;
@@ -96,7 +96,7 @@ pub(crate) struct Driver {
     /// The answer of each call, and whether the call is cancellable.
     presence_calls: HashMap<CallId, (oneshot::Sender<PresenceAnswers>, bool)>,
     router: Option<Arc<Router>>,
-    detours: Detours,
+    catch_up: CatchUp,
     last_call: CallId,
     dedup: Deduplicator,
     closing: Vec<oneshot::Sender<bool>>,
@@ -135,7 +135,7 @@ impl Driver {
     ) -> Self {
         let queries = Queries::new(Arc::clone(&dial_options), Arc::clone(&connection_info));
         Self {
-            detours: Detours::new(Arc::clone(&event_queue), queries, held_bytes_max),
+            catch_up: CatchUp::new(Arc::clone(&event_queue), queries, held_bytes_max),
             router,
             session,
             clock,
@@ -179,7 +179,7 @@ impl Driver {
         self.publish_queue.close();
         self.connection_info.lock().is_closed = true;
         self.router.iter().for_each(|router| router.close());
-        self.detours.close();
+        self.catch_up.close();
         self.event_queue.close();
     }
 
@@ -190,7 +190,7 @@ impl Driver {
         if let Some(topic) = self.event_queue.take_lost_watch(cx) {
             return Poll::Ready(Signal::WatchLost(topic));
         }
-        self.detours.poll(cx);
+        self.catch_up.poll(cx);
         // The driver stops reading if the event queue is full, unless a caller waits for a reply.
         // The reply may follow the unread messages.
         let full = self.event_queue.poll_room(cx).is_pending()
@@ -227,7 +227,7 @@ impl Driver {
         match signal {
             Signal::Command(Some(Command::Subscribe { request, answer, handle })) => {
                 if request.unsubscribe {
-                    request.topics.iter().for_each(|topic| self.detours.forget(topic));
+                    request.topics.iter().for_each(|topic| self.catch_up.forget(topic));
                 }
                 self.last_call += 1;
                 let call = self.last_call;
@@ -302,7 +302,7 @@ impl Driver {
             ServerEvent::Gap(gap) if gap.reason == GapReason::Reconnected => {}
             ServerEvent::Gap(gap) => self.deliver_or_hold(id, HeldEvent::Event(Event::Gap(gap))),
             // The held snapshot of the new attachment would undo this later change.
-            ServerEvent::Presence(_) if self.session.is_replacing(id) => {}
+            ServerEvent::Presence(_) if self.session.moving_to().is_some_and(|to| to != id) => {}
             ServerEvent::Presence(event) => {
                 self.deliver_or_hold(id, HeldEvent::Event(Event::Presence(event)));
             }
@@ -389,6 +389,9 @@ impl Driver {
             Output::Drop(id) => {
                 if let Some(attachment) = self.find(id) {
                     attachment.request_queue.stop();
+                    let held = std::mem::take(&mut attachment.held).into_iter();
+                    let answers = held.filter(|event| matches!(event, HeldEvent::Answer(..)));
+                    answers.for_each(|answer| self.deliver(answer));
                 }
                 self.attachments.retain(|attachment| attachment.id != id);
                 self.connection_info.lock().channel.take_if(|(of, _)| *of == id);
@@ -408,11 +411,12 @@ impl Driver {
                 self.deliver_or_hold(attachment, HeldEvent::Event(gap));
             }
             Output::Answer { call, result } => {
-                if let Some((answer, handle)) = self.subscribe_calls.remove(&call) {
-                    if let Some((router, handle)) = self.router.as_ref().zip(handle) {
-                        router.activate(handle, &self.session);
-                    }
-                    let _ = answer.send(result.map_err(ClientError::Refused));
+                let Some((answer, handle)) = self.subscribe_calls.remove(&call) else { return };
+                let event = HeldEvent::Answer(answer, result.map_err(ClientError::Refused), handle);
+                // A handle needs its position, which is held during a move.
+                match handle.and(self.session.moving_to()) {
+                    Some(next) => self.deliver_or_hold(next, event),
+                    None => self.deliver(event),
                 }
             }
             Output::AnswerPresence { call, answers } => {
@@ -510,6 +514,7 @@ enum HeldEvent {
     Positions(Vec<TopicPosition>),
     /// The topic's next event starts a snapshot.
     Watching(String),
+    Answer(SubscribeAnswer, Result<Vec<TopicResult>, ClientError>, Option<HandleId>),
 }
 
 impl Attachment {
@@ -595,7 +600,7 @@ impl Driver {
             HeldEvent::Positions(positions) => {
                 positions.iter().map(|one| one.topic.len() + one.position.len()).sum()
             }
-            HeldEvent::Event(_) | HeldEvent::Watching(_) => 256,
+            HeldEvent::Event(_) | HeldEvent::Watching(_) | HeldEvent::Answer(..) => 256,
         };
         attachment.held.push(event);
         if attachment.held_bytes > self.held_bytes_max {
@@ -606,6 +611,12 @@ impl Driver {
     fn deliver(&mut self, event: HeldEvent) {
         match event {
             HeldEvent::Event(event) => self.emit(event),
+            HeldEvent::Answer(answer, result, handle) => {
+                if let Some((router, handle)) = self.router.as_ref().zip(handle) {
+                    router.activate(handle, &self.session);
+                }
+                let _ = answer.send(result);
+            }
             HeldEvent::Watching(topic) => self.event_queue.watching(&topic),
             HeldEvent::Positions(positions) => {
                 for TopicPosition { topic, position, is_new } in positions {
@@ -622,7 +633,7 @@ impl Driver {
                 self.dedup.filter(&mut batch);
                 if !batch.is_empty() {
                     if self.router.is_none() {
-                        self.detours.begin_if_full(&batch, self.session.positions());
+                        self.catch_up.begin_if_full(&batch, self.session.positions());
                     }
                     self.session.delivered(&batch);
                     self.emit(Event::Messages(batch));
@@ -635,7 +646,7 @@ impl Driver {
     fn emit(&mut self, event: Event) {
         let rest = match &self.router {
             Some(router) => router.route(event, &self.session),
-            None => self.detours.route(event),
+            None => self.catch_up.route(event),
         };
         if let Some(event) = rest {
             self.event_queue.push(event);

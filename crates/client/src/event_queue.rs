@@ -5,7 +5,7 @@
 //!
 //! The client continues to read only while a caller waits for a reply that may follow unread
 //! messages. The queue may then reach its hard limit. It drops new events until it is half empty,
-//! and puts one gap in their place. Topics with history go to `Detours` instead.
+//! and puts one gap in their place. Topics with history go to `CatchUp` instead.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::task::{Context, Poll, Waker};
@@ -89,10 +89,11 @@ impl EventQueue {
             || state.bytes + EVENT_BYTES + bytes > HARD_FACTOR * state.bytes_max
     }
 
-    /// Returns `Pending` until the queue is half empty.
-    pub(crate) fn poll_half_empty(&self, cx: &Context<'_>) -> Poll<()> {
+    /// Returns `Pending` while the queue drops events, or is three quarters full.
+    pub(crate) fn poll_room_for_history(&self, cx: &Context<'_>) -> Poll<()> {
         let mut state = self.state.lock();
-        if state.bytes <= state.bytes_max / 2 {
+        let quarters = if state.dropping.is_some() { 2 } else { 3 };
+        if state.bytes <= state.bytes_max / 4 * quarters {
             return Poll::Ready(());
         }
         state.writer = Some(cx.waker().clone());
@@ -214,9 +215,7 @@ impl State {
             self.dropping = None;
             self.events.push_back((gap, EVENT_BYTES));
             self.bytes += EVENT_BYTES;
-        } else if self.bytes + size > HARD_FACTOR * self.bytes_max
-            && self.bytes > self.bytes_max / 2
-        {
+        } else if self.bytes + size > HARD_FACTOR * self.bytes_max && self.bytes > self.bytes_max {
             if let Event::Presence(event) = event {
                 self.lost_watches.insert(event.topic, false);
                 return;

@@ -15,18 +15,18 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-use crate::inbox::{Dropped, Inbox, Item, Taken};
+use crate::inbox::{Inbox, InboxItem, InboxRead, Overflow};
 use crate::queries::{HistoryPage, Queries};
 use crate::session::{Positions, position_before};
 use crate::{Error, Gap, GapReason};
 
 pub(crate) struct Feed {
     pub(crate) inbox: Arc<Inbox>,
-    /// The caller advances them for each message that it passes on.
+    /// The reader's positions. The caller advances them for each message that it passes on.
     pub(crate) positions: Positions,
     queries: Queries,
     /// Items that precede the next read of history.
-    ready: VecDeque<Item>,
+    ready: VecDeque<InboxItem>,
     /// Topics whose history precedes the inbox.
     behind: VecDeque<String>,
     /// The lock only makes the feed `Sync`.
@@ -89,11 +89,14 @@ impl Feed {
         &self.replayed
     }
 
-    /// Returns no marks. An error is the last result.
-    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Item, Error>>> {
+    /// Returns the next batch, gap or change of a person. An error is the last result.
+    pub(crate) fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<InboxItem, Error>>> {
         while !self.has_failed {
             if let Some(item) = self.ready.pop_front() {
-                let Item::Mark { topic, position } = item else {
+                let InboxItem::Mark { topic, position } = item else {
                     return Poll::Ready(Some(Ok(item)));
                 };
                 self.positions.set(&topic, &position);
@@ -108,23 +111,26 @@ impl Feed {
                 let taken = self.inbox.poll_take(cx);
                 self.skips_marks &= taken.is_ready();
                 match ready!(taken) {
-                    Taken::Item(item) => self.add_item(item),
-                    Taken::Dropped(dropped) => self.add_dropped(dropped),
-                    Taken::End(error) => return Poll::Ready(error.map(Err)),
+                    InboxRead::Item(item) => self.add_item(item),
+                    InboxRead::Overflow(dropped) => self.add_dropped(dropped),
+                    InboxRead::End(error) => return Poll::Ready(error.map(Err)),
                 }
             }
         }
         Poll::Ready(None)
     }
 
-    fn add_item(&mut self, mut item: Item) {
+    fn add_item(&mut self, mut item: InboxItem) {
         let is_outdated = match &mut item {
-            Item::Batch(batch) => {
-                self.replayed.hide_covered(batch);
+            InboxItem::Batch(batch) => {
+                // An older mark may have removed this start from the position.
+                if let Some(replayed) = self.replayed.hide_covered(batch) {
+                    self.positions.advance(batch.topic(), replayed);
+                }
                 batch.is_empty()
             }
-            Item::Mark { topic, .. } => self.skips_marks && self.replayed.has(topic),
-            Item::Gap(_) | Item::Presence(_) => false,
+            InboxItem::Mark { topic, .. } => self.skips_marks && self.replayed.has(topic),
+            InboxItem::Gap(_) | InboxItem::Presence(_) => false,
         };
         if !is_outdated {
             self.ready.push_back(item);
@@ -133,27 +139,27 @@ impl Feed {
 
     fn add_page(&mut self, page: HistoryPage, reason: GapReason) {
         let HistoryPage { topic, batches, position, is_recovered, has_more } = page;
-        let mark = |position| Item::Mark { topic: topic.clone(), position };
+        let mark = |position| InboxItem::Mark { topic: topic.clone(), position };
         if !is_recovered {
             let gap = Gap { topics: vec![topic.clone()], reason, ..Gap::default() };
-            self.ready.extend([Item::Gap(gap), mark(position_before(&batches, &position))]);
+            self.ready.extend([InboxItem::Gap(gap), mark(position_before(&batches, &position))]);
         }
         self.replayed.set(&topic, &position);
         self.skips_marks = true;
-        self.ready.extend(batches.into_iter().map(Item::Batch).chain([mark(position)]));
+        self.ready.extend(batches.into_iter().map(InboxItem::Batch).chain([mark(position)]));
         if has_more {
             self.behind.push_back(topic);
         }
     }
 
-    fn add_dropped(&mut self, Dropped { messages, has_others }: Dropped) {
+    fn add_dropped(&mut self, Overflow { messages, has_others }: Overflow) {
         let gap = Gap { reason: GapReason::SlowSubscriber, ..Gap::default() };
         for (topic, count) in messages {
             if self.positions.has(&topic) {
                 self.behind.push_back(topic);
             } else {
                 let (topics, missing) = (vec![topic], Some(count));
-                self.ready.push_back(Item::Gap(Gap {
+                self.ready.push_back(InboxItem::Gap(Gap {
                     topics,
                     missing,
                     certain: true,
@@ -161,6 +167,6 @@ impl Feed {
                 }));
             }
         }
-        self.ready.extend(has_others.then_some(Item::Gap(gap)));
+        self.ready.extend(has_others.then_some(InboxItem::Gap(gap)));
     }
 }

@@ -13,7 +13,7 @@ use crate::{Batch, Error, Gap, Update};
 const ITEM_BYTES: usize = 256;
 
 #[derive(Debug, Clone)]
-pub(crate) enum Item {
+pub(crate) enum InboxItem {
     Batch(Batch),
     Gap(Gap),
     /// A change of a person.
@@ -26,7 +26,7 @@ pub(crate) enum Item {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Dropped {
+pub(crate) struct Overflow {
     /// The number of messages of each topic that the reader has named.
     pub(crate) messages: BTreeMap<String, u64>,
     /// The inbox has dropped a gap, a change of a person, or a message for a pattern.
@@ -34,9 +34,9 @@ pub(crate) struct Dropped {
 }
 
 #[derive(Debug)]
-pub(crate) enum Taken {
-    Item(Item),
-    Dropped(Dropped),
+pub(crate) enum InboxRead {
+    Item(InboxItem),
+    Overflow(Overflow),
     /// The end, with its error at the first time.
     End(Option<Error>),
 }
@@ -51,17 +51,23 @@ pub(crate) struct Inbox {
 
 #[derive(Debug, Default)]
 struct State {
-    items: VecDeque<Item>,
+    items: VecDeque<InboxItem>,
     bytes: usize,
-    dropped: Option<Dropped>,
+    dropped: Option<Overflow>,
     has_ended: bool,
     error: Option<Error>,
     reader: Option<Waker>,
 }
 
-impl Item {
+impl InboxItem {
     fn bytes(&self) -> usize {
-        ITEM_BYTES + if let Self::Batch(batch) = self { batch.encoded_len() } else { 0 }
+        match self {
+            Self::Batch(batch) => ITEM_BYTES + batch.encoded_len(),
+            Self::Presence(Update::Joined(it) | Update::Changed(it) | Update::Left(it)) => {
+                it.presences.iter().map(|presence| ITEM_BYTES + presence.meta.len()).sum()
+            }
+            _ => ITEM_BYTES,
+        }
     }
 }
 
@@ -74,7 +80,7 @@ impl Inbox {
         Self { topics, bytes_max, state: Mutex::default() }
     }
 
-    pub(crate) fn push(&self, item: Item) {
+    pub(crate) fn push(&self, item: InboxItem) {
         let mut state = self.state.lock();
         match item {
             _ if state.has_ended => {}
@@ -83,8 +89,8 @@ impl Inbox {
                 state.items.push_back(item);
             }
             // A later mark replaces this one.
-            Item::Mark { .. } => {}
-            Item::Batch(batch)
+            InboxItem::Mark { .. } => {}
+            InboxItem::Batch(batch)
                 if self.topics.binary_search_by(|it| (**it).cmp(batch.topic())).is_ok() =>
             {
                 let messages = &mut state.dropped.get_or_insert_default().messages;
@@ -109,7 +115,7 @@ impl Inbox {
     /// Takes the topic and the position of each mark that precedes all other items.
     pub(crate) fn take_first_marks(&self) -> Vec<(String, String)> {
         let (mut state, mut marks) = (self.state.lock(), Vec::new());
-        while let Some(Item::Mark { topic, position }) = state.items.front_mut() {
+        while let Some(InboxItem::Mark { topic, position }) = state.items.front_mut() {
             marks.push((std::mem::take(topic), std::mem::take(position)));
             state.items.pop_front();
             state.bytes -= ITEM_BYTES;
@@ -117,15 +123,15 @@ impl Inbox {
         marks
     }
 
-    pub(crate) fn poll_take(&self, cx: &Context<'_>) -> Poll<Taken> {
+    pub(crate) fn poll_take(&self, cx: &Context<'_>) -> Poll<InboxRead> {
         let mut state = self.state.lock();
         if let Some(item) = state.items.pop_front() {
             state.bytes -= item.bytes();
-            Poll::Ready(Taken::Item(item))
+            Poll::Ready(InboxRead::Item(item))
         } else if let Some(dropped) = state.dropped.take() {
-            Poll::Ready(Taken::Dropped(dropped))
+            Poll::Ready(InboxRead::Overflow(dropped))
         } else if state.has_ended {
-            Poll::Ready(Taken::End(state.error.take()))
+            Poll::Ready(InboxRead::End(state.error.take()))
         } else {
             state.items.shrink_to(16);
             state.reader = Some(cx.waker().clone());

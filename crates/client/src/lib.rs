@@ -33,7 +33,7 @@
 //! - `scan`, `codec`, `publish_encoding`: decode and encode frames
 //! - `dedup`: drops messages that both connections of a move delivered
 //! - `publish_queue`, `event_queue`: publishes to the node, events to the application
-//! - `inbox`, `feed`, `detours`, `queries`: let a slow reader catch up from history
+//! - `inbox`, `feed`, `catch_up`, `queries`: let a slow reader catch up from history
 //! - `unconfirmed`: counts and reports sent messages that may be lost
 //! - `reader`, `request_queue`, `dial_options`, `connect`, `idle_timeout`: the parts of one stream
 //! - `driver`: the task that runs the session and its streams
@@ -43,12 +43,12 @@
 
 #[doc(hidden)]
 pub mod app;
+mod catch_up;
 mod client;
 mod codec;
 #[doc(hidden)]
 pub mod connect;
 mod dedup;
-mod detours;
 mod dial_options;
 mod driver;
 mod error;

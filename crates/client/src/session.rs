@@ -212,9 +212,9 @@ impl Session {
         self.subscriptions.receive(batch);
     }
 
-    /// Whether the session is moving to a newer attachment than this one.
-    pub(crate) fn is_replacing(&self, attachment: AttachmentId) -> bool {
-        self.next.as_ref().is_some_and(|next| next.id != attachment)
+    /// The attachment whose events are held during a move.
+    pub(crate) fn moving_to(&self) -> Option<AttachmentId> {
+        self.next.as_ref().map(|next| next.id)
     }
 
     pub(crate) fn positions(&self) -> &Positions {

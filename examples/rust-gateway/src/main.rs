@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Path, Query};
 use serde_json::json;
-use waxwing_client::{Confirm, Connection, JoinBuilder, Update};
+use waxwing_client::{Confirm, Connection, JoinBuilder, Room, Update};
 
 #[derive(Default, serde::Deserialize)]
 #[serde(default)]
@@ -40,8 +40,8 @@ async fn main() -> Result<()> {
 
 async fn relay(join: JoinBuilder, socket: &mut WebSocket) -> Result<()> {
     let mut room = join.await?;
-    let people: Vec<_> = room.people().into_iter().map(|person| person.key).collect();
-    let mut next = Some(json!({ "type": "people", "people": people }));
+    let people = |room: &Room| Vec::from_iter(room.people().into_iter().map(|person| person.key));
+    let mut next = Some(json!({ "type": "people", "people": people(&room) }));
     loop {
         if let Some(mut frame) = next {
             frame["position"] = room.position().into();
@@ -52,7 +52,7 @@ async fn relay(join: JoinBuilder, socket: &mut WebSocket) -> Result<()> {
                 Update::Message(it) => Some(json!({ "type": "message", "text": it.text() })),
                 Update::Joined(person) => Some(json!({ "type": "joined", "user": person.key })),
                 Update::Left(person) => Some(json!({ "type": "left", "user": person.key })),
-                Update::Gap(_) => Some(json!({ "type": "gap" })),
+                Update::Gap(_) => Some(json!({ "type": "gap", "people": people(&room) })),
                 _ => None,
             },
             frame = socket.recv() => match frame.transpose()? {

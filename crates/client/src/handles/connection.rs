@@ -51,7 +51,8 @@ impl Connection {
         Ok(Self { client, router, timeout: TIMEOUT, inbox_bytes, node })
     }
 
-    /// Returns a clone whose calls fail after this time. The default is 20 seconds.
+    /// Returns a clone whose calls fail after this time. The default is 20 seconds. `request`,
+    /// `close` and leases have limits of their own.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         Self { timeout, ..self.clone() }

@@ -44,7 +44,7 @@ impl<'a, P> PublishBuilder<'a, P> {
         Self { options: self.options.confirm(confirm), ..self }
     }
 
-    /// Skips all subscriptions and rooms of this connection.
+    /// Skips all subscriptions and rooms of this connection, unless they read it from history.
     pub fn exclude_self(self) -> Self {
         Self { options: Publish { exclude_self: true, ..self.options }, ..self }
     }

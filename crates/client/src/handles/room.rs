@@ -78,9 +78,10 @@ impl JoinBuilder {
         let Self { topic, subscribe, track } = self;
         let mut room = Room { subscription: subscribe.open().await?, topic, own: None };
         if let Some(track) = track {
-            room.own = Some(track.open().await?);
+            room.own.insert(track.open().await?).is_accepted = false;
         }
         room.watch().await?;
+        room.own.iter_mut().for_each(|own| own.is_accepted = true);
         Ok(room)
     }
 }

@@ -14,7 +14,7 @@ use waxwing_base::glob::matches;
 
 use super::watch::Watch;
 use crate::driver::Command;
-use crate::inbox::{Inbox, Item};
+use crate::inbox::{Inbox, InboxItem};
 use crate::session::{PresenceAnswers, PresenceRequest, Session, SubscriptionRequest};
 use crate::{ClientError, Error, Event, Gap, ServerError, TopicResult};
 
@@ -88,10 +88,10 @@ impl Router {
         let mut routes = self.lock();
         match event {
             Event::Messages(batch) if routes.patterns.is_empty() => {
-                routes.push(routes.topics.get(batch.topic())?, &Item::Batch(batch));
+                routes.push(routes.topics.get(batch.topic())?, &InboxItem::Batch(batch));
             }
             Event::Messages(batch) => {
-                routes.push(&routes.receivers(batch.topic()), &Item::Batch(batch))
+                routes.push(&routes.receivers(batch.topic()), &InboxItem::Batch(batch))
             }
             Event::Gap(gap) => routes.report(gap),
             Event::Presence(event) => routes.watches.get_mut(&event.topic)?.apply(event),
@@ -113,8 +113,8 @@ impl Router {
     }
 }
 
-fn mark(topic: &str, session: &Session) -> Item {
-    Item::Mark { topic: topic.to_owned(), position: session.positions().get(topic) }
+fn mark(topic: &str, session: &Session) -> InboxItem {
+    InboxItem::Mark { topic: topic.to_owned(), position: session.positions().get(topic) }
 }
 
 impl Routes {
@@ -171,7 +171,7 @@ impl Routes {
         self.subscribers.get(&id).filter(|it| it.is_active).map(|it| &*it.inbox)
     }
 
-    fn push<'a>(&self, handles: impl IntoIterator<Item = &'a HandleId>, item: &Item) {
+    fn push<'a>(&self, handles: impl IntoIterator<Item = &'a HandleId>, item: &InboxItem) {
         handles.into_iter().filter_map(|id| self.inbox(*id)).for_each(|it| it.push(item.clone()));
     }
 
@@ -190,7 +190,7 @@ impl Routes {
     fn report(&self, mut gap: Gap) {
         let all = std::mem::take(&mut gap.topics);
         if all.is_empty() {
-            return self.push(self.subscribers.keys(), &Item::Gap(gap));
+            return self.push(self.subscribers.keys(), &InboxItem::Gap(gap));
         }
         let mut names = BTreeMap::<HandleId, Vec<String>>::new();
         for name in &all {
@@ -200,7 +200,7 @@ impl Routes {
         }
         for (id, topics) in names {
             let missing = gap.missing.filter(|_| topics.len() == all.len());
-            self.push([&id], &Item::Gap(Gap { topics, missing, ..gap.clone() }));
+            self.push([&id], &InboxItem::Gap(Gap { topics, missing, ..gap.clone() }));
         }
     }
 

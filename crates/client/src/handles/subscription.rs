@@ -12,7 +12,7 @@ use futures_util::future::{BoxFuture, try_join_all};
 use super::{Connection, HandleId, OwnedMessage, Update};
 use crate::Error;
 use crate::feed::Feed;
-use crate::inbox::{Inbox, Item};
+use crate::inbox::{Inbox, InboxItem};
 
 /// A subscribe that begins when you await it.
 #[derive(Debug)]
@@ -132,13 +132,13 @@ impl Stream for Subscription {
             }
             self.messages.shrink_to(16);
             match ready!(self.feed.poll_next(cx)?) {
-                Some(Item::Batch(batch)) => {
+                Some(InboxItem::Batch(batch)) => {
                     let message = |place| OwnedMessage { batch: batch.clone(), place };
                     self.messages.extend(batch.places().map(message));
                 }
-                Some(Item::Gap(gap)) => return Poll::Ready(Some(Ok(Update::Gap(gap)))),
-                Some(Item::Presence(update)) => return Poll::Ready(Some(Ok(update))),
-                Some(Item::Mark { .. }) => {}
+                Some(InboxItem::Gap(gap)) => return Poll::Ready(Some(Ok(Update::Gap(gap)))),
+                Some(InboxItem::Presence(update)) => return Poll::Ready(Some(Ok(update))),
+                Some(InboxItem::Mark { .. }) => {}
                 None => return Poll::Ready(None),
             }
         }

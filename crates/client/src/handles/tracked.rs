@@ -29,7 +29,8 @@ pub struct Tracked {
     handle: HandleId,
     pub(super) name: PresenceName,
     linger: Duration,
-    is_accepted: bool,
+    /// The call has succeeded, so older handles no longer own the presence.
+    pub(super) is_accepted: bool,
 }
 
 impl Connection {

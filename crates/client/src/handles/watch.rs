@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::sync::Notify;
 
 use super::{HandleId, Person, Update};
-use crate::inbox::{Inbox, Item};
+use crate::inbox::{Inbox, InboxItem};
 use crate::{Changes, PresenceEntry, PresenceEvent, Roster};
 
 #[derive(Debug, Default)]
@@ -24,7 +24,7 @@ impl Watch {
             self.rooms
                 .values()
                 .flatten()
-                .for_each(|room| room.push(Item::Presence(update.clone())));
+                .for_each(|room| room.push(InboxItem::Presence(update.clone())));
         }
         self.changed.notify_waiters();
     }

@@ -74,13 +74,13 @@ impl Positions {
         }
     }
 
-    /// Hides the messages that the topic's position covers.
-    pub(crate) fn hide_covered(&self, batch: &mut Batch) {
-        let Some(ids) = self.topics.get(batch.topic()) else { return };
-        let Some(last) = batch.last_id().and_then(parse) else { return };
-        if let Some(known) = ids.iter().find(|id| is_same_start(id, &last)) {
-            batch.hide_through(std::str::from_utf8(known).unwrap_or_default());
-        }
+    /// Hides the messages that the topic's position covers. Returns its id for their start.
+    pub(crate) fn hide_covered(&self, batch: &mut Batch) -> Option<&str> {
+        let ids = self.topics.get(batch.topic())?;
+        let last = parse(batch.last_id()?)?;
+        let known = std::str::from_utf8(ids.iter().find(|id| is_same_start(id, &last))?).ok()?;
+        batch.hide_through(known);
+        Some(known)
     }
 
     pub(crate) fn remove(&mut self, topic: &str) {

@@ -3,7 +3,7 @@
 //! The messages of such a topic pass through a `Feed` until that has caught up. One topic at a time
 //! reads history and collects new messages, so the memory does not grow with the number of topics.
 //!
-//! Invariant: each message on a detour reaches the queue, or a gap does.
+//! Invariant: each message of such a topic reaches the queue, or a gap does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,26 +11,28 @@ use std::task::{Context, Poll};
 
 use crate::event_queue::EventQueue;
 use crate::feed::Feed;
-use crate::inbox::{Inbox, Item};
+use crate::inbox::{Inbox, InboxItem};
 use crate::queries::Queries;
 use crate::session::Positions;
 use crate::{Batch, Event, Gap, GapReason};
 
-pub(crate) struct Detours {
+pub(crate) struct CatchUp {
     queue: Arc<EventQueue>,
     queries: Queries,
     bytes_max: usize,
     /// The topics that wait for their turn, each with its position.
     waiting: BTreeMap<String, String>,
     current: Option<(String, Feed)>,
+    /// The current topic has delivered a message in its turn.
+    has_delivered: bool,
     /// How far history has delivered each topic. The session's stream may be behind that.
     replayed: Positions,
 }
 
-impl Detours {
+impl CatchUp {
     pub(crate) fn new(queue: Arc<EventQueue>, queries: Queries, bytes_max: usize) -> Self {
         let (waiting, replayed) = Default::default();
-        Self { queue, queries, bytes_max, waiting, current: None, replayed }
+        Self { queue, queries, bytes_max, waiting, current: None, has_delivered: false, replayed }
     }
 
     /// `positions` must not cover the batch yet.
@@ -49,7 +51,7 @@ impl Detours {
     pub(crate) fn route(&self, event: Event) -> Option<Event> {
         let Event::Messages(mut batch) = event else { return Some(event) };
         if let Some(feed) = self.feed_of(batch.topic()) {
-            feed.inbox.push(Item::Batch(batch));
+            feed.inbox.push(InboxItem::Batch(batch));
             return None;
         }
         self.replayed.hide_covered(&mut batch);
@@ -61,41 +63,61 @@ impl Detours {
         self.current.as_ref().filter(|(current, _)| current == topic).map(|(_, feed)| feed)
     }
 
-    /// Fills half of the queue. The other half remains for the session's stream.
+    /// Leaves a quarter of the queue for the session's stream.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
         while (self.current.is_some() || !self.waiting.is_empty())
-            && self.queue.poll_half_empty(cx).is_ready()
+            && self.queue.poll_room_for_history(cx).is_ready()
         {
             let Some((topic, feed)) = &mut self.current else {
-                self.begin_turn();
+                self.begin_turn("");
                 continue;
             };
             match feed.poll_next(cx) {
-                Poll::Ready(Some(Ok(Item::Batch(mut batch)))) => {
+                Poll::Ready(Some(Ok(InboxItem::Batch(mut batch)))) => {
                     feed.positions.receive(&batch);
+                    self.has_delivered = true;
                     self.replayed.hide_covered(&mut batch);
                     if !batch.is_empty() {
                         self.queue.push(Event::Messages(batch));
                     }
                 }
-                Poll::Ready(Some(Ok(Item::Gap(gap)))) => self.queue.push(Event::Gap(gap)),
+                Poll::Ready(Some(Ok(InboxItem::Gap(gap)))) => self.queue.push(Event::Gap(gap)),
                 Poll::Ready(Some(_)) => self.queue.push(gap(vec![topic.clone()])),
-                Poll::Pending if feed.is_reading_history() => return,
-                Poll::Pending | Poll::Ready(None) => {
-                    self.replayed.set(topic, &feed.replayed().get(topic));
-                    self.current = None;
+                Poll::Pending
+                    if feed.is_reading_history()
+                        && (!self.has_delivered || self.waiting.is_empty()) =>
+                {
+                    return;
                 }
+                Poll::Pending | Poll::Ready(None) => self.end_turn(),
             }
         }
     }
 
-    fn begin_turn(&mut self) {
-        self.current = self.waiting.pop_first().map(|(topic, position)| {
-            let inbox = Arc::new(Inbox::new(vec![topic.clone()], self.bytes_max));
-            let mut feed = Feed::new(inbox, self.queries.clone());
-            feed.catch_up(&topic, &position);
-            (topic, feed)
-        });
+    /// A turn lasts for one page of history if other topics wait.
+    fn end_turn(&mut self) {
+        let Some((topic, feed)) = self.current.take() else { return };
+        if feed.replayed().has(&topic) {
+            self.replayed.set(&topic, &feed.replayed().get(&topic));
+        }
+        self.begin_turn(&topic);
+        if feed.is_reading_history() {
+            let position = feed.positions.get(&topic);
+            self.waiting.insert(topic, position);
+        }
+    }
+
+    fn begin_turn(&mut self, after: &str) {
+        let next = self.waiting.range(after.to_owned()..).chain(&self.waiting).next();
+        let next = next.map(|(topic, _)| topic.clone());
+        self.has_delivered = false;
+        self.current =
+            next.and_then(|it| self.waiting.remove_entry(&it)).map(|(topic, position)| {
+                let inbox = Arc::new(Inbox::new(vec![topic.clone()], self.bytes_max));
+                let mut feed = Feed::new(inbox, self.queries.clone());
+                feed.catch_up(&topic, &position);
+                (topic, feed)
+            });
     }
 
     /// The application has unsubscribed.
