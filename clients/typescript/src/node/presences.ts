@@ -5,6 +5,9 @@ import type { TrackRequest, UntrackRequest } from './proto.js';
 type Name = Pick<TrackRequest, 'topic' | 'key' | 'id'>;
 type OnRefused = (topic: string, error: WaxwingError) => void;
 
+/** A node that is killed may not have replicated the untracks of its last milliseconds. */
+const UNTRACKS_KEPT = 5000;
+
 /**
  * The presences that a session tracks, and the topics whose presences it watches. A presence belongs
  * to its newest handle.
@@ -16,10 +19,13 @@ export class Presences {
   private readonly handles = new Map<string, Name[]>();
   /** Presences that must end, until a node has confirmed it. */
   private readonly ending = new Map<string, UntrackRequest>();
+  /** The last answered untracks, oldest first. */
+  private readonly answered = new Map<string, { time: number; untrack: UntrackRequest }>();
   private revision = 0;
 
   open(handle: Name): void {
     this.ending.delete(nameOf(handle));
+    this.answered.delete(nameOf(handle));
     this.handles.set(nameOf(handle), [...(this.handles.get(nameOf(handle)) ?? []), handle]);
   }
 
@@ -43,11 +49,19 @@ export class Presences {
   end(untrack: UntrackRequest): void {
     this.handles.delete(nameOf(untrack));
     this.tracked.delete(nameOf(untrack));
+    this.answered.delete(nameOf(untrack));
     this.ending.set(nameOf(untrack), untrack);
   }
 
   ended(untrack: UntrackRequest): void {
-    if (this.ending.get(nameOf(untrack)) === untrack) this.ending.delete(nameOf(untrack));
+    if (this.ending.get(nameOf(untrack)) !== untrack) return;
+    this.ending.delete(nameOf(untrack));
+    const now = performance.now();
+    this.answered.set(nameOf(untrack), { time: now, untrack });
+    for (const [name, { time }] of this.answered) {
+      if (time >= now - UNTRACKS_KEPT) break;
+      this.answered.delete(name);
+    }
   }
 
   /** Creates a request. The cluster recognises a repeated request by its revision. */
@@ -64,18 +78,24 @@ export class Presences {
   }
 
   /**
-   * Tracks and watches again on a new attachment. It sends all requests before it returns.
+   * Tracks and watches again on a new attachment. The watches wait for the answers to the tracks,
+   * because an earlier snapshot could lack these presences.
    *
    * In a resumed session it sends updates. They fail if another session has taken the presence over,
    * so this one does not take it back.
    */
   async restore(attachment: Attachment, isResumed: boolean, onRefused: OnRefused): Promise<void> {
-    const ends = [...this.ending.values()].map((untrack) => this.untrack(attachment, untrack));
-    const watches = [...this.watched].map((topic) => this.watch(attachment, topic, onRefused));
+    const repeated = isResumed ? [...this.answered.values()].map(({ untrack }) => untrack) : [];
+    const ends = [...repeated, ...this.ending.values()].map((untrack) => this.untrack(attachment, untrack));
+    const topics = [...this.watched];
     const tracks = [...this.tracked.values()].map((track) =>
       this.track(attachment, track, isResumed, onRefused),
     );
-    await Promise.all([...ends, ...watches, ...tracks]);
+    await Promise.all(tracks);
+    const watches = topics
+      .filter((topic) => this.watched.has(topic))
+      .map((topic) => this.watch(attachment, topic, onRefused));
+    await Promise.all([...ends, ...watches]);
   }
 
   private async untrack(attachment: Attachment, untrack: UntrackRequest): Promise<void> {

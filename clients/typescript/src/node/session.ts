@@ -45,6 +45,8 @@ export class Session {
   readonly losses: Losses;
   /** The attachment that receives requests. */
   private current?: Attachment;
+  /** The attachment with the last welcome. Its kept snapshots would undo presence events of others. */
+  private newest?: Attachment;
   private readonly waiting = new Set<(attachment?: Attachment) => void>();
   private readonly duplicates = new Duplicates();
   private token: Buffer = Buffer.alloc(0);
@@ -279,6 +281,7 @@ export class Session {
         hello,
       );
       isWelcome = true;
+      this.newest = next;
       old?.supersede();
       [this.token, this.epoch, this.endpoints] = [welcome.resumeToken, welcome.epoch, welcome.endpoints];
       const restored = this.restore(next, welcome.resumed);
@@ -352,7 +355,7 @@ export class Session {
     } else if (gap) {
       // After a reconnect, the replies list the topics that may have missed messages.
       if (gap.reason !== 'RECONNECTED') listener.gap(gap.topics, gap.reason.toLowerCase(), gap.missing);
-    } else if (presence) listener.presence(presence);
+    } else if (presence && attachment === this.newest) listener.presence(presence);
     else if (endpoints) this.endpoints = endpoints.addresses;
   }
 

@@ -58,6 +58,7 @@ class _Pending:
     #: The number of earlier messages that request no reply.
     one_way: int
     was_sent: bool = False
+    is_restoring: bool = False
 
 
 class Attachment:
@@ -103,6 +104,8 @@ class Attachment:
         self._is_ignored = False
         #: The stream has ended, and each message is confirmed, handed over or given up.
         self._is_settled = asyncio.Event()
+        #: The held snapshots of a successor would undo the presence events of this stream.
+        self._has_successor = False
         self._is_quiet = False
         self._pending: dict[int, _Pending] = {}
         self._queue: deque[tuple[int, bytes]] = deque()
@@ -160,6 +163,11 @@ class Attachment:
             # Like a node's refusal, this reaches the handler after the caller has continued.
             answer.get_loop().call_soon(self._on_reply, pb.Reply(id=self._ids, error=error))
         return answer
+
+    def restore(self, handler: Handler | None = None, **kind: Any) -> None:
+        """Send a request that restores the session."""
+        if not self.ask(handler, **kind).done():
+            self._pending[self._ids].is_restoring = True
 
     def tell(self, **kind: Any) -> None:
         """Send a request that needs no answer. Raise WaxwingError if it is too large."""
@@ -232,8 +240,14 @@ class Attachment:
         while answers := [it.answer for it in self._pending.values() if not it.answer.done()]:
             await asyncio.wait(answers)
 
+    async def restored(self) -> None:
+        """Wait until the node has answered the requests that restore the session."""
+        while answers := [it.answer for it in self._pending.values() if it.is_restoring]:
+            await asyncio.wait(answers)
+
     def hand_over(self, successor: Attachment) -> None:
         """Let the callers repeat their requests on another attachment. Publishes never repeat."""
+        self._has_successor = True
         for id, pending in list(self._pending.items()):
             if not pending.is_publish or not pending.was_sent:
                 del self._pending[id]
@@ -374,7 +388,7 @@ class Attachment:
         elif kind == "go_away":
             self.endpoints = list(event.go_away.endpoints)
             self.must_leave.set()
-        else:
+        elif kind != "presence" or not self._has_successor:
             self._in_order(lambda: self._receive(event))
 
     def _on_reply(self, reply: pb.Reply) -> None:

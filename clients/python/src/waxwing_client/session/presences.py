@@ -11,8 +11,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import OrderedDict
 from collections.abc import Callable
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from .. import _proto as pb
@@ -26,6 +28,9 @@ if TYPE_CHECKING:
     from .session import Session
 
 log = logging.getLogger("waxwing_client")
+
+#: A node that is killed may not have replicated the untracks of its last seconds.
+_UNTRACKS_KEPT = 5.0
 
 
 class Name(NamedTuple):
@@ -79,6 +84,10 @@ class Presences:
         self._handles: dict[Name, list[object]] = {}
         #: Presences that must end, until a node has confirmed it.
         self._ending: dict[Name, pb.UntrackRequest] = {}
+        #: The last answered untracks with their times, oldest first.
+        self._ended: OrderedDict[Name, tuple[float, pb.UntrackRequest]] = OrderedDict()
+        #: Unanswered restoring updates. A snapshot could lack these presences, so watches wait.
+        self._updating: set[Name] = set()
         self._watches: dict[str, Watch] = {}
         # They rise over all presences, so that nodes recognise repeated requests.
         self._revisions = 0
@@ -86,6 +95,7 @@ class Presences:
     async def track(self, name: Name, meta: bytes, handle: object) -> None:
         """Add a presence. It lasts until `untrack`, or until the client closes."""
         self._ending.pop(name, None)
+        self._ended.pop(name, None)
         handles = self._handles.setdefault(name, [])
         handles.append(handle)
         try:
@@ -130,7 +140,10 @@ class Presences:
 
     def _confirm_end(self, name: Name, request: pb.UntrackRequest, _reply: pb.Reply) -> None:
         if self._ending.get(name) is request:
-            del self._ending[name]
+            now = monotonic()
+            self._ended[name] = now, self._ending.pop(name)
+            while next(iter(self._ended.values()))[0] < now - _UNTRACKS_KEPT:
+                self._ended.popitem(last=False)
 
     async def watch(self, topic: str, watcher: Watcher, own: Name | None) -> Roster:
         """Return the list of a topic when it is complete and contains the presence `own`.
@@ -143,7 +156,10 @@ class Presences:
         def accept(reply: pb.Reply) -> None:
             watch.is_accepted = watch.is_accepted or not reply.HasField("error")
 
-        await self._session.ask(accept, watch=pb.WatchRequest(topic=topic))
+        def is_needed() -> bool:
+            return not (watch.is_accepted and self._updating)
+
+        await self._session.ask(accept, is_needed, watch=pb.WatchRequest(topic=topic))
         roster = watch.roster
         await watch.until(lambda: roster.is_known and (not own or roster.has(own.key, own.id)))
         watch.watchers[watcher] = True
@@ -164,12 +180,20 @@ class Presences:
     def restore(self, attachment: Attachment, is_resumed: bool) -> None:
         """Repeat what an earlier node has accepted."""
         for name, untrack in self._ending.items():
-            attachment.ask(partial(self._confirm_end, name, untrack), untrack=untrack)
+            attachment.restore(partial(self._confirm_end, name, untrack), untrack=untrack)
+        for _, untrack in self._ended.values() if is_resumed else ():
+            attachment.restore(untrack=untrack)
+        self._updating = set(self._tracked if is_resumed else ())
         for name, request in self._tracked.items():
             self._restore(attachment, name, request, is_resumed)
+        self._restore_watches(attachment)
+
+    def _restore_watches(self, attachment: Attachment) -> None:
+        if self._updating:
+            return
         for topic, watch in self._watches.items():
             if watch.is_accepted:
-                attachment.ask(partial(_end_refused, watch), watch=pb.WatchRequest(topic=topic))
+                attachment.restore(partial(_end_refused, watch), watch=pb.WatchRequest(topic=topic))
 
     def _restore(
         self, attachment: Attachment, name: Name, request: pb.TrackRequest, is_update: bool
@@ -185,7 +209,15 @@ class Presences:
                 if reply.error.code != "not_owner":  # Another session has taken it over.
                     log.warning("%s is not in %s: %s", name.key, name.topic, refused(reply.error))
 
-        attachment.ask(handle, **{"update" if is_update else "track": request})
+        def handle_update(reply: pb.Reply) -> None:
+            handle(reply)
+            self._updating.discard(name)
+            self._restore_watches(attachment)
+
+        if is_update:
+            attachment.restore(handle_update, update=request)
+        else:
+            attachment.restore(handle, track=request)
 
 
 def _end_refused(watch: Watch, reply: pb.Reply) -> None:

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 log = logging.getLogger("waxwing_client")
 
-CLIENT = "waxwing-python/0.5.0"
+CLIENT = "waxwing-python/0.6.0"
 #: How long the first connection may take, for all addresses together.
 START_MAX = 4.0
 CONNECT_MAX = 2.0
@@ -435,7 +435,7 @@ class Session:
             return True
         waits = [
             asyncio.ensure_future(wait)
-            for wait in (new.answered(), new.is_full.wait(), new.ended.wait(), old.ended.wait())
+            for wait in (new.restored(), new.is_full.wait(), new.ended.wait(), old.ended.wait())
         ]
         try:
             await asyncio.wait(waits, timeout=OVERLAP_MAX, return_when=asyncio.FIRST_COMPLETED)

@@ -178,7 +178,7 @@ class Topics:
                 return None
             return self._restored(attachment, part, names, reply)
 
-        attachment.ask(handle, subscribe=request)
+        attachment.restore(handle, subscribe=request)
 
     def _restored(
         self, attachment: Attachment, part: list[str], names: dict[str, _Name], reply: pb.Reply
