@@ -48,13 +48,17 @@ func (c *Client) Join(ctx context.Context, topic string, o JoinOptions) (*Room, 
 		})
 	}
 	if err != nil {
+		if own := room.own; own != nil && len(c.presences.handles[own.name]) > 1 {
+			own.forget() // Another handle keeps the presence.
+		}
 		room.leave(err, 0)
 		return nil, err
 	}
 	sub.fixStart(ctx)
-	if _, ok := w.rooms[room]; ok { // A refusal may have ended the room meanwhile.
-		w.rooms[room] = true
+	if _, ok := w.rooms[room]; !ok { // A refusal has ended the room meanwhile.
+		return nil, sub.err
 	}
+	w.rooms[room] = true
 	return room, nil
 }
 

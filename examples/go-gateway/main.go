@@ -39,12 +39,14 @@ func (g gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer room.Leave(5 * time.Second) // A user who reloads the page stays listed.
-	people := []string{}
-	for _, person := range room.People() {
-		people = append(people, person.Key)
+	people := func() (keys []string) {
+		for _, person := range room.People() {
+			keys = append(keys, person.Key)
+		}
+		return keys
 	}
 	position = room.Position(topic)
-	send(frame{"type": "people", "people": people})
+	send(frame{"type": "people", "people": people()})
 
 	failures := make(chan error)
 	go func() {
@@ -78,7 +80,7 @@ func (g gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			case waxwing.Left:
 				send(frame{"type": "left", "user": event.Key})
 			case waxwing.Gap:
-				send(frame{"type": "gap"})
+				send(frame{"type": "gap", "people": people()})
 			}
 		}
 	}

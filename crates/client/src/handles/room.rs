@@ -76,10 +76,13 @@ impl JoinBuilder {
 
     async fn open(self) -> Result<Room, Error> {
         let Self { topic, subscribe, track } = self;
-        let mut room = Room { subscription: subscribe.open().await?, topic, own: None };
+        let (subscription, since) = subscribe.open().await?;
+        let mut room = Room { subscription, topic, own: None };
         if let Some(track) = track {
             room.own.insert(track.open().await?).is_accepted = false;
         }
+        // History can take seconds, in which a lingering presence would end.
+        room.subscription.begin(&since).await?;
         room.watch().await?;
         room.own.iter_mut().for_each(|own| own.is_accepted = true);
         Ok(room)

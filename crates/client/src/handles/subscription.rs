@@ -74,29 +74,20 @@ impl SubscribeBuilder {
         Self { since: since.into(), ..self }
     }
 
-    pub(super) async fn open(self) -> Result<Subscription, Error> {
+    /// Also returns the argument for `Subscription::begin`.
+    pub(super) async fn open(self) -> Result<(Subscription, String), Error> {
         let Self { connection, topics, patterns, since } = self;
         if topics.is_empty() && !since.is_empty() {
             return Err(Error::new("invalid", "a pattern has no history; remove `since`"));
         }
         let inbox = Arc::new(Inbox::new(topics, connection.inbox_bytes));
-        let queries = connection.client.queries();
-        let feed = Feed::new(inbox.clone(), queries.clone());
-        let (id, reply) = connection.router.lock().subscribe(inbox.clone(), patterns);
-        let mut subscription = Subscription { connection, id, feed, messages: VecDeque::new() };
+        let feed = Feed::new(inbox.clone(), connection.client.queries());
+        let (id, reply) = connection.router.lock().subscribe(inbox, patterns);
+        let subscription = Subscription { connection, id, feed, messages: VecDeque::new() };
         for result in reply.await.map_err(|_| Error::closed())?? {
             result.error.map_or(Ok(()), Err)?;
         }
-        if since.is_empty() {
-            subscription.feed.begin();
-            return Ok(subscription);
-        }
-        // A number or an age would select other messages at the first read of the stream.
-        let read = |topic: &String| queries.clone().history(topic.clone(), since.clone());
-        for page in try_join_all(inbox.topics.iter().map(read)).await? {
-            subscription.feed.begin_with(&since, page);
-        }
-        Ok(subscription)
+        Ok((subscription, since))
     }
 }
 
@@ -105,11 +96,30 @@ impl IntoFuture for SubscribeBuilder {
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async { self.connection.clone().in_time(self.open()).await })
+        let connection = self.connection.clone();
+        let open = async {
+            let (mut subscription, since) = self.open().await?;
+            subscription.begin(&since).await.map(|()| subscription)
+        };
+        Box::pin(async move { connection.in_time(open).await })
     }
 }
 
 impl Subscription {
+    /// Reads the first page of history. A number or an age would select other messages later.
+    pub(super) async fn begin(&mut self, since: &str) -> Result<(), Error> {
+        if since.is_empty() {
+            self.feed.begin();
+            return Ok(());
+        }
+        let client = &self.connection.client;
+        let read = |topic: &String| client.queries().history(topic.clone(), since.to_owned());
+        for page in try_join_all(self.feed.inbox.topics.iter().map(read)).await? {
+            self.feed.begin_with(since, page);
+        }
+        Ok(())
+    }
+
     /// Returns the next item of the stream. Dropping the future loses none.
     pub async fn next(&mut self) -> Option<Result<Update, Error>> {
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
