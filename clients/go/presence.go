@@ -29,7 +29,7 @@ type presences struct {
 	tracked  map[presenceName]*pb.TrackRequest // the last request that a node has accepted
 	handles  map[presenceName][]*Tracked       // the open ones; the last one owns the presence
 	ending   map[presenceName]*pb.Request      // untracks without a reply
-	ended    []answeredUntrack                 // oldest first; a resumed session repeats them
+	ended    []answeredUntrack                 // oldest first; each new stream repeats them
 	watches  map[string]*watch
 	revision uint64 // rises over all presences, so that nodes recognise repeated requests
 }
@@ -184,9 +184,7 @@ func trackRequest(track *pb.TrackRequest, isUpdate bool) *pb.Request {
 }
 
 func (c *Client) restorePresences(s *stream) {
-	if s.welcome.Resumed {
-		c.presences.repeatUntracks(s)
-	}
+	c.presences.repeatUntracks(s)
 	for name := range c.presences.ending {
 		c.untrack(s, name)
 	}

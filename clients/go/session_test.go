@@ -79,7 +79,7 @@ func TestMoveWaitsOnlyForRestoringRequests(t *testing.T) {
 	c.ok(c.client.wait(ctx, &old.writable, func() bool { return old.hasBye }))
 }
 
-func TestResumedSessionRepeatsAnsweredUntracks(t *testing.T) {
+func TestSessionRepeatsAnsweredUntracks(t *testing.T) {
 	c := newScript(t)
 	s := c.resume()
 	for _, key := range []string{"ann", "ann", "bob"} {
@@ -88,6 +88,9 @@ func TestResumedSessionRepeatsAnsweredUntracks(t *testing.T) {
 	}
 	c.client.presences.tracked[presenceName{key: "bob"}] = &pb.TrackRequest{}
 	c.equal(c.answer(c.resume(), nil), []string{"untrack", "update"})
+	s.welcome.Resumed = false
+	c.client.restorePresences(s)
+	c.equal(c.answer(s, nil), []string{"untrack", "track", "watch"})
 }
 
 func TestOnlyLastUntracksAreKept(t *testing.T) {

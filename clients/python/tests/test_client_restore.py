@@ -84,7 +84,8 @@ async def test_move_waits_only_for_restoring_requests() -> None:
 
 
 @scenario
-async def test_resumed_session_repeats_last_untracks(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_session_repeats_last_untracks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Attachment, "hello", AsyncMock(return_value=pb.Welcome(resumed=False)))
     session, old, _ = await join()
     for key, seconds in {"early": 0, "late": 4, "back": 5, "last": 6}.items():
         monkeypatch.setattr(presences, "monotonic", Mock(return_value=seconds))

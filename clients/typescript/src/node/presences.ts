@@ -85,7 +85,7 @@ export class Presences {
    * so this one does not take it back.
    */
   async restore(attachment: Attachment, isResumed: boolean, onRefused: OnRefused): Promise<void> {
-    const repeated = isResumed ? [...this.answered.values()].map(({ untrack }) => untrack) : [];
+    const repeated = [...this.answered.values()].map(({ untrack }) => untrack);
     const ends = [...repeated, ...this.ending.values()].map((untrack) => this.untrack(attachment, untrack));
     const topics = [...this.watched];
     const tracks = [...this.tracked.values()].map((track) =>

@@ -49,8 +49,8 @@ test('held snapshot undoes no join', async (t) => {
   assert.deepEqual(events, ['snapshot', 'join']);
 });
 
-test('resumed session repeats last untracks', async (t) => {
-  const { track, cut } = await start(t);
+test('session repeats last untracks', async (t) => {
+  const { track, cut } = await start(t, false);
   const clock = t.mock.method(globalThis.performance, 'now');
   for (const [key, time] of Object.entries({ early: 0, late: 4000, back: 5000, last: 6000 })) {
     clock.mock.mockImplementation(() => time);

@@ -43,7 +43,7 @@ pub(crate) struct Presences {
     /// Watched topics. True: the watch reports only counts.
     watches: BTreeMap<String, bool>,
     revisions: u64,
-    /// The last answered untracks. A resumed session repeats them.
+    /// The last answered untracks. Each new attachment repeats them.
     untracked: VecDeque<(Time, Untrack)>,
     /// The watches follow the reply to this update. An earlier snapshot would lack the presences
     /// that the client has to track again.
@@ -253,7 +253,7 @@ impl Presences {
             requests.push(tracked.request(id, resumed));
         }
         self.watches_after = (resumed && !requests.is_empty()).then_some(*ids);
-        for (_, untrack) in self.untracked.iter().rev().filter(|_| resumed) {
+        for (_, untrack) in self.untracked.iter().rev() {
             if !self.tracked.contains_key(&Name::of(&untrack.topic, &untrack.key, &untrack.id)) {
                 requests.push(Request::Untrack { id: next_id(ids), untrack: untrack.clone() });
             }

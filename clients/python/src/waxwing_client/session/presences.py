@@ -181,7 +181,7 @@ class Presences:
         """Repeat what an earlier node has accepted."""
         for name, untrack in self._ending.items():
             attachment.restore(partial(self._confirm_end, name, untrack), untrack=untrack)
-        for _, untrack in self._ended.values() if is_resumed else ():
+        for _, untrack in self._ended.values():
             attachment.restore(untrack=untrack)
         self._updating = set(self._tracked if is_resumed else ())
         for name, request in self._tracked.items():

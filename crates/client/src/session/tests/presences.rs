@@ -152,7 +152,7 @@ fn presence_is_restored_if_any_request_succeeded() {
 }
 
 #[test]
-fn resumed_session_repeats_last_untracks() {
+fn session_repeats_last_untracks() {
     let mut script = Script::started(&["a:1"]);
     script.handle(presence(1, PresenceRequest::Track(vec![track("carol", "1")])));
     let untrack = crate::Untrack::new("room", "carol");
@@ -162,6 +162,10 @@ fn resumed_session_repeats_last_untracks() {
     assert_eq!(script.handle(done(1, 6, "")), ["answer 2 ok "]);
     script.handle(refused(1, 8, "metadata_too_large"));
     assert_eq!(restored(&mut script, 1), ["2 untrack #12 room/carol"]);
+    script.handle(broke(2));
+    script.handle(Input::Connected(id(3)));
+    let outputs = script.handle(welcomed(3, "b", false, &["b:1"]));
+    assert_eq!(outputs.last().unwrap(), "3 untrack #16 room/carol");
 }
 
 #[test]
