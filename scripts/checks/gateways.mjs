@@ -45,7 +45,7 @@ const users = new Map();
 const rooms = Array.from({ length: Math.ceil(sockets / ROOM_SIZE) }, (_, at) => ({ topic: `room:${at}`, present: new Set(), messages: [] }));
 let isLoading = true;
 
-const now = () => performance.now();
+const now = () => globalThis.performance.now();
 const seconds = time => `${(time / 1000).toFixed(2)} s`;
 const log = line => console.log(`gateways: ${seconds(now())}: ${line}`);
 const changes = () => counts.replaced + counts.resumed;
@@ -294,6 +294,15 @@ const ended = once(gateway, "exit").then(([code, signal]) => { throw new Error(`
 await Promise.race([ended, exercise(nodes, key)]).catch(error => problem("failed steps", error.message));
 isLoading = false;
 for (const user of users.values()) user.judge();
+for (const { topic, present } of rooms) {
+  const listed = [...present].flatMap(user => [...user.people ?? []]);
+  const stale = listed.map(name => users.get(name)).find(user => !present.has(user));
+  if (!stale || problems.has("users who stay listed")) continue;
+  for (const node of nodes.filter(node => node.isRunning())) {
+    const answer = await fetch(`http://${node.http}/v1/topics/${topic}/presence?key=${stale.name}`, { headers: { authorization: `Bearer ${key}` } });
+    problem("users who stay listed", `${stale} left at ${seconds(stale.leaving)}; node ${node.name} has ${await answer.text()}`);
+  }
+}
 log(Object.entries(counts).map(([name, count]) => `${count} ${name}`).join(", "));
 for (const [kind, lines] of problems) console.error([`${lines.length} ${kind}:`, ...lines.slice(0, SHOWN_PROBLEMS)].join("\n  "));
 const hasFailed = problems.size > 0;
