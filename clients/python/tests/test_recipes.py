@@ -92,7 +92,7 @@ def project(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 
 
 def test_programs_of_the_manual_publish(project: Path) -> None:
-    over_http, over_grpc, _ = blocks("clients.md", "python")
+    over_http, over_grpc, *_ = blocks("clients.md", "python")
     log = (project / "log").read_text
     assert run("-c", over_http, cwd=project).wait(60) == 0, log()
     with run("-u", "-c", over_grpc, cwd=project) as program:
