@@ -390,11 +390,17 @@ export class SharedChannel {
     }
     if (code === 'forbidden' && this.olderToken && this.olderToken === this.request.token) {
       [this.olderToken, this.withheld] = [undefined, refusal];
-      return;
+      return this.waitForNextToken();
     }
+    if (code === 'token_expired' && this.refusals.length === 0) this.waitForNextToken();
     const isReported = TEMPORARY.includes(code) ? this.refusals.length === 1 : !this.refusals.includes(code);
     this.refusals.push(code);
     if (isReported) this.fail(refused(this.topic, refusal, this.request.token));
+  }
+
+  /** A node delays a refusal by up to 4 s, so the waiting events get their full time for the next join. */
+  private waitForNextToken(): void {
+    this.channel.pushBuffer.forEach((push) => push.startTimeout());
   }
 
   private notJoined(): void {

@@ -7,6 +7,8 @@ export interface Push {
   /** Whether the push has left this device, or waits for the join. */
   readonly sent: boolean;
   receive(status: 'ok' | 'error' | 'timeout', callback: (response: never) => void): Push;
+  /** Restarts the time limit. */
+  startTimeout(): void;
   trigger(status: 'timeout', response: object): void;
 }
 

@@ -1,6 +1,7 @@
 // A page whose user, or whose user's rights, change without a reload.
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import WebSocket from 'ws';
 import { startCluster, until } from '../nodes.mjs';
 import { enter, page, tokenOf } from './pages.mjs';
 
@@ -11,13 +12,27 @@ before(async () => {
 after(() => cluster?.stop());
 
 /** A page whose backend answers with `client.token`. */
-function pageOf(context, token) {
-  const client = page(cluster.web[0], '', { token: () => ((client.wasAsked = true), client.token) });
+function pageOf(context, token, options = {}) {
+  const client = page(cluster.web[0], '', { token: () => ((client.wasAsked = true), client.token), ...options });
   context.after(() => client.close());
   return Object.assign(client, { token });
 }
 
 const only = (topic) => tokenOf('ann', 3600, { subscribe: [topic] });
+
+/** Refuses the first join of the topic late, as a node does after its longest delay. */
+const refusingLate = (refused, reason) => {
+  let hasRefused = false;
+  return class extends WebSocket {
+    send(frame) {
+      const [joinRef, ref, topic] = JSON.parse(frame);
+      if (hasRefused || topic !== refused) return super.send(frame);
+      hasRefused = true;
+      const reply = [joinRef, ref, topic, 'phx_reply', { status: 'error', response: { reason } }];
+      setTimeout(() => this.onmessage({ data: JSON.stringify(reply) }), 4100);
+    }
+  };
+};
 
 async function senderIn(room) {
   let sender;
@@ -68,15 +83,16 @@ test('login', { concurrency: true }, (parent) => Promise.all([
     await enter(pageOf(context, tokenOf('eve')), waiting.topic, { presence: {} });
     await until('only Eve is online', () => waiting.people.map(({ key }) => key).join() === 'eve');
   })),
-  parent.test('of a guest keeps events and presence', async (context) => {
-    const client = pageOf(context, tokenOf(undefined, 3600, { subscribe: ['room:public'] }));
+  ...['forbidden', 'token_expired'].map((reason) => parent.test(`of a guest keeps events and presence after ${reason}`, async (context) => {
+    const guest = tokenOf(undefined, 3600, { subscribe: ['room:public'] });
+    const client = pageOf(context, guest, { transport: refusingLate(`room:${reason}`, reason) });
     await enter(client, 'room:public');
     client.token = tokenOf('bob');
-    const room = client.join('room:members', { presence: { name: 'Bob' } });
+    const room = client.join(`room:${reason}`, { presence: { name: 'Bob' } });
     await room.send('chat');
     await until('Bob is online', () => room.people[0]?.key === 'bob');
     assert.deepEqual(client.problems, []);
-  }),
+  })),
   parent.test('with a new right reports no refusal', async (context) => {
     const client = pageOf(context, only('room:3'));
     await enter(client, 'room:3');
