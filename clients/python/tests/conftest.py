@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from waxwing_client._connection import Connection
 from waxwing_client.http import Http
 from waxwing_client.testing import Cluster
 
@@ -96,8 +97,36 @@ def own_cluster(waxwing_own_cluster: Cluster) -> Cluster:
 @pytest.fixture
 def http(cluster: Cluster) -> Iterator[Http]:
     """Return a client of the three nodes."""
-    with Http(*cluster.http) as client:
+    with Http(*cluster.http, timeout=60) as client:
         yield client
+
+
+class PausedTime:
+    """A clock that advances only in pauses."""
+
+    now = 0.0
+    #: The seconds that the client has allowed its last step.
+    limit = 0.0
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def sleep(self, seconds: float) -> None:
+        self.now += seconds
+
+
+@pytest.fixture
+def paused_time(monkeypatch: pytest.MonkeyPatch) -> PausedTime:
+    """Pause the time of `Http`. Each step of a request may take a real minute."""
+    clock, set_timeout = PausedTime(), Connection.set_timeout
+
+    def record(connection: Connection, seconds: float) -> None:
+        clock.limit = seconds
+        set_timeout(connection, 60)
+
+    monkeypatch.setattr("waxwing_client._transport.time", clock)
+    monkeypatch.setattr(Connection, "set_timeout", record)
+    return clock
 
 
 @pytest.fixture(scope="session")

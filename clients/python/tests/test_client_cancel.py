@@ -57,7 +57,7 @@ async def test_cancelled_wait_leaves_fake_lease_free() -> None:
             await run_loop(5)
         await run_loop(steps)
         task.cancel()
-        await asyncio.wait([task], timeout=5)
+        await asyncio.wait([task], timeout=20)
         assert task.cancelled(), f"after {steps} steps"
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import select
 import signal
 import subprocess
 import sys
-import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -15,19 +15,22 @@ from scenario import new_topic
 from waxwing_client.testing import Cluster
 
 LOOP = """
-import asyncio, atexit, contextlib, signal, sys
-
-# The first exit handler runs last, and after Python has joined its threads.
-atexit.register(print, "ended", flush=True)
+import asyncio, contextlib, signal, sys
+from unittest.mock import patch
 from waxwing_client import connect
+
+# A client that waits for a missing answer does so for an hour.
+limits = dict.fromkeys(["START_MAX", "CONNECT_MAX", "BYE_MAX", "WARN_AFTER"], 3600)
+patch.multiple("waxwing_client.session.session", **limits).start()
+patch("waxwing_client.room._END_MAX", 3600).start()
 
 # A shell starts its background jobs with this signal ignored.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 async def main():
     # A busy machine exceeds the default of 0.1 s, and asyncio then logs a warning.
-    asyncio.get_running_loop().slow_callback_duration = 2
-    async with connect(*sys.argv[2:]) as client:
+    asyncio.get_running_loop().slow_callback_duration = 3600
+    async with connect(*sys.argv[2:], timeout=3600) as client:
         async with client.join(sys.argv[1], "alice") as room:
             print("joined", flush=True)
             async for event in room:
@@ -42,14 +45,14 @@ LONELY = LOOP.replace(
     """            while client.node:
                 await asyncio.sleep(0.01)
             print("alone", flush=True)
-            await asyncio.sleep(60)""",
+            await asyncio.sleep(3600)""",
 )
 UNCLOSED = """
 import asyncio, sys
 from waxwing_client import connect
 
 async def main():
-    asyncio.get_running_loop().slow_callback_duration = 2
+    asyncio.get_running_loop().slow_callback_duration = 3600
     client = await connect(*sys.argv[2:])
     events = await client.subscribe(sys.argv[1])
     await client.publish(sys.argv[1], "hello")
@@ -59,10 +62,15 @@ asyncio.run(main())
 """
 
 
-def start(program: str, cluster: Cluster) -> subprocess.Popen[str]:
+@contextmanager
+def start(program: str, cluster: Cluster) -> Iterator[subprocess.Popen[str]]:
     command = [sys.executable, "-X", "dev", "-c", program, new_topic(), *cluster.grpc]
     pipe = subprocess.PIPE
-    return subprocess.Popen(command, stdout=pipe, stderr=pipe, text=True)
+    with subprocess.Popen(command, stdout=pipe, stderr=pipe, text=True) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
 
 
 def test_ctrl_c_ends_loop_without_error(cluster: Cluster) -> None:
@@ -70,7 +78,7 @@ def test_ctrl_c_ends_loop_without_error(cluster: Cluster) -> None:
         assert process.stdout
         assert process.stdout.readline() == "joined\n"
         process.send_signal(signal.SIGINT)
-        _, errors = process.communicate(timeout=5)
+        _, errors = process.communicate(timeout=30)
     assert (process.returncode, errors) == (0, "")
 
 
@@ -80,20 +88,14 @@ def test_ctrl_c_ends_program_at_once_without_nodes() -> None:
         assert process.stdout.readline() == "joined\n"
         cluster.kill(1)
         assert process.stdout.readline() == "alone\n"
-        began = time.monotonic()
         process.send_signal(signal.SIGINT)
-        # The time omits only the unloading of modules, which is slow on a busy machine.
-        if not select.select([process.stdout], [], [], 5)[0]:
-            process.kill()
-        assert process.stdout.readline() == "ended\n"
-        assert time.monotonic() - began < 1
-        _, errors = process.communicate(timeout=5)
+        _, errors = process.communicate(timeout=30)
     assert (process.returncode, errors) == (0, "")
 
 
 def test_unclosed_client_ends_with_the_program(cluster: Cluster) -> None:
     with start(UNCLOSED, cluster) as process:
-        output, errors = process.communicate(timeout=10)
+        output, errors = process.communicate(timeout=30)
     assert (process.returncode, output, errors) == (0, "hello\n", "")
 
 

@@ -9,6 +9,7 @@ from scenario import new_topic, scenario, take, until
 
 from waxwing_client import Changed, Joined, Left, Message, WaxwingError, connect
 from waxwing_client.lease import LeaseLost
+from waxwing_client.session.clock import boot_time
 from waxwing_client.testing import Cluster, Fake
 
 
@@ -80,15 +81,22 @@ async def test_room_without_key_has_no_presence(cluster: Cluster) -> None:
 
 
 @scenario
-async def test_lost_lease_cancels_the_block(own_cluster: Cluster) -> None:
+async def test_lost_lease_cancels_the_block(
+    own_cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with connect(own_cluster.grpc[0]) as client:
-        lease = client.lease("nightly", ttl=2)
+        lease = client.lease("nightly", ttl=3600)
 
         async def hold() -> None:
             async with lease:
                 # Without a majority, the lease can't be renewed.
                 await asyncio.to_thread(own_cluster.kill, 2)
                 await asyncio.to_thread(own_cluster.kill, 3)
+                # The last 3 s of the lease begin now.
+                skipped = lease.held_for() - 3
+                for module in ("lease", "session.calls"):
+                    name = f"waxwing_client.{module}.boot_time"
+                    monkeypatch.setattr(name, lambda: boot_time() + skipped)
                 await asyncio.Event().wait()
 
         with pytest.raises(LeaseLost) as raised:

@@ -26,7 +26,7 @@ def example(name: str, *arguments: str) -> Iterator[subprocess.Popen[str]]:
         try:
             yield process
             process.send_signal(signal.SIGINT)
-            assert process.wait(5) == 0
+            assert process.wait(30) == 0
             assert process.stderr
             assert process.stderr.read() == ""
         finally:
@@ -85,7 +85,7 @@ def test_examples_explain_a_missing_node() -> None:
     address = f"127.0.0.1:{free_port()}"
     for name in ("chat", "room", "leader"):
         command = [sys.executable, str(EXAMPLES / f"{name}.py"), "x", "1", address]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
         assert done.returncode == 1
         assert "connection refused" in done.stderr
         assert "waxwing dev" in done.stderr

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 import uuid
 
 import pytest
@@ -84,10 +85,10 @@ def test_presence_is_listed_until_it_ends(cluster: Cluster, meta: object) -> Non
 
 
 def test_presence_ends_after_its_ttl(http: Http) -> None:
-    name = topic()
+    name, start = topic(), time.monotonic()
     http.present(name, "alice", ttl=1)
-    assert http.count(name) == 1
-    wait_for(lambda: http.count(name) == 0, "the ttl has passed", seconds=10)
+    wait_for(lambda: http.count(name) == 0, "the ttl has passed", seconds=20)  # default: 30
+    assert time.monotonic() - start > 0.9, "alice is listed until then"
 
 
 def test_long_list_of_people_is_complete(http: Http) -> None:

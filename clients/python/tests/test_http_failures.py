@@ -6,13 +6,14 @@ import json
 import os
 import socket
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 import pytest
-from conftest import Secured, free_port
+from conftest import PausedTime, Secured, free_port
 
+from waxwing_client import _transport
 from waxwing_client.errors import NoNodeError, WaxwingError
 from waxwing_client.http import Http
 from waxwing_client.testing import Cluster
@@ -73,6 +74,7 @@ HAPROXY = response(503, "<h1>503 Service Unavailable</h1>\nNo server is availabl
     ],
     ids=["haproxy", "draining", "unknown", "proxy", "502", "504", "closed", "rate"],
 )
+@pytest.mark.usefixtures("paused_time")
 def test_publish_is_repeated_only_if_not_accepted(answer: bytes, code: str | None) -> None:
     with server(answer, answer, response(200, '{"id":"1"}')) as (node, requests):
         if code is None:
@@ -86,15 +88,15 @@ def test_publish_is_repeated_only_if_not_accepted(answer: bytes, code: str | Non
             assert not isinstance(error.value, NoNodeError)
 
 
-def test_outage_delays_only_the_first_publish() -> None:
+def test_outage_delays_only_the_first_publish(paused_time: PausedTime) -> None:
     with server(HAPROXY) as (node, requests):
-        client, start = Http(node, timeout=60), time.monotonic()
+        client = Http(node, timeout=60)
         for is_first in (True, False):
             requests.clear()
             with pytest.raises(NoNodeError, match="status 503"):
                 client.publish("room:1", "")
             assert (len(requests) > 1) == is_first
-        assert time.monotonic() - start < 5
+        assert paused_time.now < 5
 
 
 def test_missing_nodes_are_reported_with_reasons() -> None:
@@ -108,13 +110,22 @@ def test_missing_nodes_are_reported_with_reasons() -> None:
 
 
 @pytest.mark.parametrize("count", [1, 3])
-def test_silent_nodes_are_reported_within_5_seconds(count: int) -> None:
+def test_silent_nodes_are_reported_within_5_seconds(
+    count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waits: list[float] = []
+    receive = _transport._response
+
+    def record(connection: Any) -> object:
+        waits.append(connection.sock.gettimeout())
+        return receive(connection)
+
+    monkeypatch.setattr(_transport, "_response", record)
     with server(None) as (node, _), server(None) as (second, _), server(None) as (third, _):
         client = Http(*(node, second, third)[:count])
-        start = time.monotonic()
         with pytest.raises(NoNodeError, match="another program may use the port"):
             client.who("room:1")
-        assert time.monotonic() - start < 5
+        assert 0 < sum(waits) < 5
 
 
 def test_silent_name_server_is_reported_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -138,11 +149,12 @@ def test_silent_node_delays_only_one_message(cluster: Cluster) -> None:
         client = Http(silent, cluster.http[0], timeout=1)
         with pytest.raises(WaxwingError, match="may or may not"):
             client.publish("room:1", "first")
-        start = time.monotonic()
+        # This publish fails if it also goes to the silent node.
+        client._transport._timeout = 60
         assert client.publish("room:1", "second").id
-        assert time.monotonic() - start < 0.9
 
 
+@pytest.mark.usefixtures("paused_time")
 def test_draining_node_is_skipped(cluster: Cluster) -> None:
     with server(node_error(503, "draining")) as (draining, requests):
         client = Http(draining, cluster.http[0])

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import subprocess
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -20,8 +19,8 @@ from waxwing_client.testing import Cluster
 
 #: Past the limits of names, metadata and headers. Past that of payloads. Past `limits.frame`.
 LONG, LARGE, HUGE = "x" * (20 << 10), "x" * (2 << 20), "x" * (5 << 20)
-#: Much less than the timeout of a call.
-SECONDS_MAX = 3
+#: A refusal that waits for the timeout of its call outlasts the scenario.
+HOUR = 3600
 
 GRPC: list[tuple[str, Callable[[Client], Awaitable[object]]]] = [
     ("payload_too_large", lambda it: it.publish("t", LARGE)),
@@ -112,19 +111,17 @@ def node_with(*options: str) -> Iterator[str]:
 
 @contextmanager
 def refused(code: str, row: int) -> Iterator[None]:
-    """Expect a quick error with this code, and with a text that fits into a log."""
-    start = time.monotonic()
+    """Expect an error with this code, and with a text that fits into a log."""
     with pytest.raises(WaxwingError) as raised:
         yield
     assert raised.value.code == code, f"row {row}: {raised.value!s:.500}"
     assert len(str(raised.value)) < 500, f"row {row}"
-    assert time.monotonic() - start < SECONDS_MAX, f"row {row}"
 
 
 @scenario
 async def test_grpc_refusal_costs_only_its_request(cluster: Cluster) -> None:
     topic = new_topic()
-    async with connect(cluster.grpc[0]) as client, client.join(topic, "bob") as room:
+    async with connect(cluster.grpc[0], timeout=HOUR) as client, client.join(topic, "bob") as room:
         for row, (code, call) in enumerate(GRPC):
             others = asyncio.gather(room.publish(row, confirm="cluster"), client.who(topic))
             with refused(code, row):
@@ -137,7 +134,7 @@ async def test_grpc_refusal_costs_only_its_request(cluster: Cluster) -> None:
 @scenario
 async def test_pattern_past_the_limit_costs_only_its_request(cluster: Cluster) -> None:
     topic = new_topic()
-    async with connect(cluster.grpc[0]) as client, client.join(topic, "bob") as room:
+    async with connect(cluster.grpc[0], timeout=HOUR) as client, client.join(topic, "bob") as room:
         # The node accepts these patterns, so their time is not part of the refusal.
         async with client.subscribe(patterns=[f"p{n}*" for n in range(9_999)]):
             others = asyncio.gather(room.publish("before", confirm="cluster"), client.who(topic))
@@ -152,7 +149,7 @@ async def test_pattern_past_the_limit_costs_only_its_request(cluster: Cluster) -
 @scenario
 async def test_client_follows_the_frame_limit_of_its_node(payload: int, frame: int) -> None:
     with node_with(f"--limits-payload={payload}B", f"--limits-frame={frame}B") as address:
-        async with connect(address) as client, client.subscribe("t") as events:
+        async with connect(address, timeout=HOUR) as client, client.subscribe("t") as events:
             with refused("payload_too_large", 0):
                 await client.publish("t", bytes(frame))
             # Together they are larger than a frame.
@@ -166,7 +163,11 @@ async def test_client_follows_the_frame_limit_of_its_node(payload: int, frame: i
 @pytest.mark.parametrize("tls", [False, True])
 def test_http_refusal_costs_only_its_request(cluster: Cluster, secured: Secured, tls: bool) -> None:
     topic = new_topic()
-    client = Http(secured.http, ca=secured.ca, key=secured.key) if tls else Http(*cluster.http)
+    # A request that reaches its timeout has another code.
+    if tls:
+        client = Http(secured.http, ca=secured.ca, key=secured.key, timeout=60)
+    else:
+        client = Http(*cluster.http, timeout=60)
     watch = client.watch(topic)
     assert next(watch) == []
     for row, (code, call) in enumerate(HTTP):
@@ -194,7 +195,7 @@ async def test_long_key_or_namespace_is_refused(
     with refused(code, 0):
         await connect(secured.grpc, ca=secured.ca, **options)
     with refused(code, 1):
-        Http(secured.http, ca=secured.ca, **options).publish("t", "")
+        Http(secured.http, ca=secured.ca, timeout=60, **options).publish("t", "")
 
 
 @pytest.mark.parametrize("name", [".", "..", "a/../b", "/", "%2e", "?#", " ", "presence", "count"])

@@ -7,11 +7,13 @@ import json
 from typing import Any
 
 import pytest
+from conftest import PausedTime
 from scenario import scenario
 from test_http_failures import HAPROXY, node_error, response, server
 
-from waxwing_client import NoNodeError, WaxwingError, connect
+from waxwing_client import NoNodeError, WaxwingError, _transport, connect
 from waxwing_client import _proto as pb
+from waxwing_client._connection import SilentError
 from waxwing_client.http import Http
 from waxwing_client.model import Published
 from waxwing_client.session.session import Session
@@ -23,13 +25,24 @@ OK = response(200, '{"id":"1","stored":true,"repeated":true}')
 @pytest.mark.parametrize(
     "failure", [b"", HAPROXY, node_error(503, "unknown"), response(502, ""), response(504, "")]
 )
+@pytest.mark.usefixtures("paused_time")
 def test_failed_publish_is_repeated_with_its_key(failure: bytes) -> None:
     with server(failure, failure, OK) as (node, requests):
         assert Http(node).publish("t", "", once="ü") == Published("1", stored=True, repeated=True)
     assert ['Idempotency-Key: "ü"'.encode() in it for it in requests] == [True] * 3
 
 
-def test_silent_node_leaves_time_for_another() -> None:
+def test_silent_node_leaves_time_for_another(
+    paused_time: PausedTime, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    receive = _transport._response
+
+    def time_out(_connection: object) -> None:
+        monkeypatch.setattr(_transport, "_response", receive)
+        paused_time.sleep(paused_time.limit)
+        raise SilentError
+
+    monkeypatch.setattr(_transport, "_response", time_out)
     with server(None) as (silent, _), server(OK) as (node, _):
         assert Http(silent, node, timeout=2).publish("t", "", once=7).stored
 
@@ -43,12 +56,14 @@ def test_silent_node_leaves_time_for_another() -> None:
         ([node_error(403, "forbidden"), OK], "forbidden"),
     ],
 )
+@pytest.mark.usefixtures("paused_time")
 def test_last_error_reports_a_possible_publish(answers: list[bytes], code: str) -> None:
     with server(*answers) as (node, _), pytest.raises(WaxwingError) as error:
         Http(node, timeout=1).publish("t", "", once="k")
     assert error.value.code == code
 
 
+@pytest.mark.usefixtures("paused_time")
 def test_batch_with_unknown_result_is_repeated() -> None:
     rows = [{"error": {"code": "unknown", "message": "", "hint": ""}}, {"id": "1"}]
     with server(*(response(200, json.dumps({"results": [it]})) for it in rows)) as (node, _):

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 from scenario import new_topic, scenario, take, until
@@ -23,10 +25,14 @@ async def next_message(events: Subscription | Room) -> Message:
 async def test_client_reconnects_after_all_nodes_stopped(caplog: pytest.LogCaptureFixture) -> None:
     topic = new_topic()
     with Cluster(nodes=1) as cluster:
-        async with connect(*cluster.grpc, timeout=1) as client:
+        async with connect(*cluster.grpc) as client:
             async with client.join(topic, "alice") as room:
                 await asyncio.to_thread(cluster.kill, 1)
-                with pytest.raises(NoNodeError) as raised:
+                short = replace(client._session.settings, timeout=1)
+                with (
+                    patch.object(client._session, "settings", short),
+                    pytest.raises(NoNodeError) as raised,
+                ):
                     await client.publish(topic, "nobody hears this")
                 assert raised.value.code in ("timeout", "outcome_unknown")
                 await until(lambda: caplog.records, "a warning")

@@ -156,10 +156,12 @@ test('restart of all nodes causes no gap or leave', { timeout: 180_000 }, async 
 });
 
 test('long polling replaces a WebSocket that fails', async (context) => {
-  const [web] = cluster.web;
+  // A presence that lingers outlasts the last wait.
+  const own = await startCluster({ nodes: 1, flags: ['--presence-linger', '10m'] });
+  const [web] = own.web;
   const ann = page(web, 'ann', { transport: BlockedWebSocket, longPollFallbackMs: 500 });
   const bob = page(web, 'bob');
-  context.after(() => Promise.all([ann.close(), bob.close()]));
+  context.after(() => Promise.all([ann.close(), bob.close()]).finally(own.stop));
   const topic = topicOf('history');
   const [one, other] = await Promise.all([enter(ann, topic, { presence: {} }), enter(bob, topic)]);
   await other.send('move', { to: 'e4' });
@@ -168,5 +170,5 @@ test('long polling replaces a WebSocket that fails', async (context) => {
   await until('the answer', () => other.seen.messages.length === 1);
   await until('ann is there', () => other.count === 1);
   await ann.close();
-  await until('ann has left', () => other.count === 0, 5);
+  await until('ann has left', () => other.count === 0);
 });

@@ -6,7 +6,8 @@ import { enter, page, publish } from './pages.mjs';
 
 let cluster;
 before(async () => {
-  cluster = await startCluster();
+  // A presence that lingers outlasts each wait.
+  cluster = await startCluster({ flags: ['--presence-linger', '10m'] });
 });
 after(() => cluster?.stop());
 
@@ -80,10 +81,8 @@ test('closed page leaves at once', async (context) => {
   const room = await enter(watcher, topic);
   await enter(ann, topic, { presence: {} });
   await until('ann is there', () => room.count === 1);
-  const start = Date.now();
   await ann.close();
   await until('ann has left', () => room.count === 0);
-  assert.ok(Date.now() - start < 3000, 'a lost connection would be noticed later');
   assert.throws(() => ann.join(topic), { code: 'closed' });
 });
 

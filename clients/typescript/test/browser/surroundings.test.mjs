@@ -31,7 +31,7 @@ describe('surroundings', { concurrency: true }, () => {
     };
     const ann = open(context, { token });
     const rooms = await Promise.all([enter(ann, topicOf()), enter(ann, topicOf())]);
-    await until('the third token', () => calls === 3);
+    await until('the third token', () => calls >= 3);
     // The first token has expired by now.
     await rooms[0].send('move', {});
     assert.deepEqual(rooms.map((room) => room.seen.states), [['joined'], ['joined']]);

@@ -92,7 +92,8 @@ test('history is read in parts', async () => {
 
 test('time limit is shared by any number of addresses', async () => {
   const [address] = plain.http;
-  for (const timeout of [4, 0.9999, Infinity]) {
+  // No share is a whole number of milliseconds.
+  for (const timeout of [64, 63.9999, Infinity]) {
     assert.equal(await http(address, address, address, { timeout }).count('http:none'), 0);
   }
   const hanging = http(address, { timeout: 0.1, fetch: () => new Promise(() => {}) });
@@ -143,23 +144,28 @@ test('draining and missing nodes are skipped', async (t) => {
 });
 
 test('publish is repeated for a limited time', async (t) => {
-  let [requests, refusals] = [0, 2];
+  let [requests, refusals, now] = [0, 2, Date.now()];
+  t.mock.method(Date, 'now', () => now);
   const restarting = await serve(t, (_, response) => {
+    now += 500;
     requests += 1;
     if (requests > refusals) response.end('{"id":"1"}');
     else response.writeHead(503).end(JSON.stringify({ error: { code: 'draining', message: 'drains' } }));
   });
-  const waxwing = http(restarting);
+  const waxwing = http(restarting, { timeout: 60 });
   assert.deepEqual([(await waxwing.publish('http:again', 'x')).id, requests], ['1', 3]);
   // An outage delays only the first publish.
   for (const isFirst of [true, false]) {
     [requests, refusals] = [0, Infinity];
     await assert.rejects(waxwing.publish('http:again', 'x'), { code: 'draining' });
     assert.equal(requests > 1, isFirst);
+    assert.ok(requests < 10, `${requests} requests`);
   }
 });
 
-test('publish is repeated after a refused connection', async (t) => {
+test('publish is repeated after a refused connection', { timeout: 60_000 }, async (t) => {
+  const now = Date.now();
+  t.mock.method(Date, 'now', () => now);
   const address = await unusedAddress();
   const server = createServer((_, response) => response.end('{"id":"1"}'));
   t.after(() => server.close().closeAllConnections());
@@ -167,7 +173,7 @@ test('publish is repeated after a refused connection', async (t) => {
     if (!server.listening) server.listen(address.split(':')[1], '127.0.0.1');
     throw error;
   };
-  const waxwing = http(`http://${address}`, { fetch: (...args) => fetch(...args).catch(startAfterFailure) });
+  const waxwing = http(`http://${address}`, { timeout: 60, fetch: (...args) => fetch(...args).catch(startAfterFailure) });
   assert.equal((await waxwing.publish('http:again', 'x')).id, '1');
 });
 

@@ -1,6 +1,6 @@
 // Tests publishes with a key, without nodes.
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import { http } from 'waxwing-client';
 
 const PUBLISHED = { id: '1', stored: true, repeated: true };
@@ -9,6 +9,17 @@ const proxy = (status) => () => new Response('', { status });
 const refusal = (status, code) => () => Response.json({ error: { code, message: code } }, { status });
 const broken = (code) => () => Promise.reject(Object.assign(new Error(code), { code }));
 const silent = () => new Promise(() => {});
+
+// Time passes only when a timer fires.
+let now = Date.now();
+const later = setTimeout;
+mock.method(Date, 'now', () => now);
+mock.method(globalThis, 'setTimeout', (callback, ms) =>
+  later(() => {
+    now += ms;
+    callback();
+  }, ms),
+);
 
 /** Returns a client that receives these answers. The last one repeats. */
 function clientWith(...answers) {

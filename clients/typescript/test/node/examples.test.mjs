@@ -60,23 +60,22 @@ test('room shows who comes and goes', async (t) => {
   assert.equal(await ann.next(), '- bob');
 });
 
-test('Ctrl-C in the program of the documentation ends the presence at once', async (t) => {
+test('Ctrl-C in the program of the documentation ends the presence at once', { timeout: 60_000 }, async (t) => {
   const page = readFileSync(new URL('../../../../docs/clients.md', import.meta.url), 'utf8');
   const [, program] = page.match(/Save this as `app.mjs`:\n\n```js\n(.*?)^```$/ms);
-  const here = program.replace('connect()', `connect('${cluster.grpc[0]}')`);
+  // A presence that lingers outlasts the test.
+  const here = program.replace('connect()', `connect('${cluster.grpc[0]}', { linger: 600 })`);
   const bob = start(t, 'room', 'bob', 'room:1', cluster.grpc[1]);
   assert.equal(await bob.next(), '+ bob');
   const alice = run(t, '--input-type=module', '-e', here);
   assert.equal(await bob.next(), '+ alice');
   assert.match(await alice.next(), /^here: .*'alice'/);
   assert.equal(await alice.next(), 'hello');
-  const interrupted = Date.now();
   await alice.interrupt();
   assert.equal(alice.child.exitCode, 0);
   let line = '';
   while (line !== undefined && line !== '- alice') line = await bob.next();
   assert.equal(line, '- alice');
-  assert.ok(Date.now() - interrupted < 2000, 'the presence has lingered');
 });
 
 test('second process leads when the first one ends', async (t) => {

@@ -21,9 +21,8 @@ async function run(program, { type = 'module', signal } = {}) {
     await once(child.stdout, 'data');
     child.kill(signal);
   }
-  const sent = Date.now();
   const [code, ending] = await ended;
-  return { output: await output, errors: await errors, code, ending, took: Date.now() - sent };
+  return { output: await output, errors: await errors, code, ending };
 }
 
 const publish =
@@ -44,11 +43,11 @@ test('Ctrl-C ends a loop without an error', async () => {
     import { connect } from 'waxwing-client';
     const client = await connect();
     const room = await client.join('t', 'alice');
-    console.log('ready');
+    console.log('listeners: ' + process.listenerCount('SIGINT'));
     for await (const event of room);`;
-  const { errors, ending, took } = await run(program, { signal: 'SIGINT' });
-  assert.deepEqual([errors, ending], ['', 'SIGINT']);
-  assert.ok(took < 1000, `${took} ms`);
+  const { output, errors, ending } = await run(program, { signal: 'SIGINT' });
+  // Without a listener, the signal ends the process at once.
+  assert.deepEqual([output, errors, ending], ['listeners: 0\n', '', 'SIGINT']);
 });
 
 test('HTTP client does not load gRPC', async () => {

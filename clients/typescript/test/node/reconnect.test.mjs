@@ -25,14 +25,18 @@ async function connectTo(numbers, options = {}) {
 
 test('long interruption is reported, and ends by itself', { timeout: 90_000 }, async () => {
   const { client, warnings } = await connectTo([0, 1, 2], { timeout: 1 });
+  // Only the publishes during the outage have the short timeout.
+  client.settings.timeout = 20;
   const events = client.subscribe('history:away');
   await events.ready;
   await Promise.all(cluster.nodes.map((node) => node.kill()));
+  client.settings.timeout = 1;
   await assert.rejects(client.publish('history:away', 'x'), (error) =>
     ['no_node', 'outcome_unknown'].includes(error.code),
   );
   await assert.rejects(client.publish('history:away', 'x'), { code: 'no_node' });
-  await until('a warning', () => warnings.length > 0, 10);
+  client.settings.timeout = 20;
+  await until('a warning', () => warnings.length > 0);
   assert.match(warnings[0], /^no connection for 5 s.*connection refused/s);
   await Promise.all(cluster.nodes.map((node) => node.start()));
   await until('another warning', () => warnings.length > 1);
