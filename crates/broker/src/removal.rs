@@ -66,44 +66,50 @@ impl Broker {
     }
 
     /// Removes a user. Returns the nodes that have not confirmed, by name.
-    pub async fn remove_user(
-        &self,
-        auth: &AuthContext,
-        request: RemoveRequest<'_>,
-    ) -> Result<Vec<String>, RemoveError> {
-        let shared = &self.shared;
-        auth.may_serve(request.namespace, request.topic)?;
-        self.recheck_auth(auth)?;
-        let removal = self.removal(auth, request)?;
-        let RemovalDeps { control, links } = shared.removals.get().ok_or(BrokerError::Draining)?;
-        let policy = self.authenticator().policy();
-        let app = policy.as_ref().and_then(|policy| policy.app_of(&removal.namespace));
-        let is_own = |name: &str| name == removal.namespace || app.is_some_and(|app| app.has(name));
-        // Only an operator's removal also goes to the list of earlier versions, because writing
-        // that list is slow.
-        control.store_removal(request.by, &removal, &is_own, auth.may_admin().is_ok()).await?;
+    pub fn remove_user<'a>(
+        &'a self,
+        auth: &'a AuthContext,
+        request: RemoveRequest<'a>,
+    ) -> BoxFuture<'a, Result<Vec<String>, RemoveError>> {
+        Box::pin(async move {
+            let shared = &self.shared;
+            auth.may_serve(request.namespace, request.topic)?;
+            self.recheck_auth(auth)?;
+            let removal = self.removal(auth, request)?;
+            let RemovalDeps { control, links } =
+                shared.removals.get().ok_or(BrokerError::Draining)?;
+            let policy = self.authenticator().policy();
+            let app = policy.as_ref().and_then(|policy| policy.app_of(&removal.namespace));
+            let is_own =
+                |name: &str| name == removal.namespace || app.is_some_and(|app| app.has(name));
+            // Only an operator's removal also goes to the list of earlier versions, because writing
+            // that list is slow.
+            control.store_removal(request.by, &removal, &is_own, auth.may_admin().is_ok()).await?;
 
-        // A name has two entries while the group replaces a member.
-        let mut members = BTreeMap::<String, bool>::new();
-        for member in control.members() {
-            *members.entry(member.name).or_default() |=
-                member.state.is_some_and(|state| state != MemberState::Down);
-        }
-        let mut calls = Vec::new();
-        for (name, is_up) in &members {
-            calls.push(shared.request_confirmation(links, name, *is_up, &removal));
-        }
-        let (confirmed, unlinked) = tokio::join!(join_all(calls), self.share_removal(&removal));
+            // A name has two entries while the group replaces a member.
+            let mut members = BTreeMap::<String, bool>::new();
+            for member in control.members() {
+                *members.entry(member.name).or_default() |=
+                    member.state.is_some_and(|state| state != MemberState::Down);
+            }
+            let mut calls = Vec::new();
+            for (name, is_up) in &members {
+                calls.push(shared.request_confirmation(links, name, *is_up, &removal));
+            }
+            let (confirmed, unlinked) = tokio::join!(join_all(calls), self.share_removal(&removal));
 
-        // `iat` has whole seconds. From here on, new tokens are later than the removal.
-        let left_ms = (removal.before_s * 1_000).saturating_sub(shared.clock.unix_ms());
-        tokio::time::sleep(Duration::from_millis(left_ms.min(1_000))).await;
-        let unconfirmed = members.into_keys().zip(confirmed).filter(|(_, confirmed)| !confirmed);
-        // A drained node stays in the group for some time, but has no clients.
-        let has_left =
-            |name: &str| NodeName::parse(name).is_ok_and(|name| shared.membership.has_left(&name));
-        let unconfirmed = unconfirmed.map(|(name, _)| name).filter(|name| !has_left(name));
-        Ok(unconfirmed.chain(unlinked).collect())
+            // `iat` has whole seconds. From here on, new tokens are later than the removal.
+            let left_ms = (removal.before_s * 1_000).saturating_sub(shared.clock.unix_ms());
+            tokio::time::sleep(Duration::from_millis(left_ms.min(1_000))).await;
+            let unconfirmed =
+                members.into_keys().zip(confirmed).filter(|(_, confirmed)| !confirmed);
+            // A drained node stays in the group for some time, but has no clients.
+            let has_left = |name: &str| {
+                NodeName::parse(name).is_ok_and(|name| shared.membership.has_left(&name))
+            };
+            let unconfirmed = unconfirmed.map(|(name, _)| name).filter(|name| !has_left(name));
+            Ok(unconfirmed.chain(unlinked).collect())
+        })
     }
 
     fn removal(

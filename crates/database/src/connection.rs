@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use deadpool_postgres::Client;
-use futures_util::future::join3;
+use futures_util::future::{BoxFuture, join3};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use tokio_postgres::Row;
@@ -107,27 +107,31 @@ impl Database {
     }
 
     /// Runs one statement, and returns after its commit.
-    pub(crate) async fn rows(
-        &self,
-        sql: &str,
-        arguments: &[Argument<'_>],
-    ) -> Result<Vec<Row>, DatabaseError> {
-        let mut client = self.client().await?;
-        client.is_busy = true;
-        let running = async {
-            if !self.pool.is_strict.load(Ordering::Relaxed) {
-                match client.query_typed(sql, arguments).await {
-                    // The default has changed since the connection began.
-                    Err(error) if error.code() == Some(&SqlState::T_R_SERIALIZATION_FAILURE) => {
-                        self.pool.is_strict.store(true, Ordering::Relaxed);
+    pub(crate) fn rows<'a>(
+        &'a self,
+        sql: &'a str,
+        arguments: &'a [Argument<'a>],
+    ) -> BoxFuture<'a, Result<Vec<Row>, DatabaseError>> {
+        Box::pin(async move {
+            let mut client = self.client().await?;
+            client.is_busy = true;
+            let running = async {
+                if !self.pool.is_strict.load(Ordering::Relaxed) {
+                    match client.query_typed(sql, arguments).await {
+                        // The default has changed since the connection began.
+                        Err(error)
+                            if error.code() == Some(&SqlState::T_R_SERIALIZATION_FAILURE) =>
+                        {
+                            self.pool.is_strict.store(true, Ordering::Relaxed);
+                        }
+                        result => return result,
                     }
-                    result => return result,
                 }
-            }
-            Box::pin(transaction(&client, [BEGIN, sql, "COMMIT"], arguments)).await
-        };
-        let result = timeout(CALL_TIME_MAX, running).await;
-        self.settle(client, result)
+                Box::pin(transaction(&client, [BEGIN, sql, "COMMIT"], arguments)).await
+            };
+            let result = timeout(CALL_TIME_MAX, running).await;
+            self.settle(client, result)
+        })
     }
 
     /// Returns the connection to the pool, unless it has failed.
@@ -149,26 +153,28 @@ impl Database {
         result
     }
 
-    pub(crate) async fn client(&self) -> Result<Connection, DatabaseError> {
-        let client = self.pool.get(&self.calls, self.uses_reserve).await?;
-        // A new connection may lead to another database.
-        let is_new = Client::metrics(&client).recycle_count == 0 || !self.pool.knows_settings();
-        let cluster = self.cluster.as_ref().filter(|it| is_new || it.is_check_due());
-        if !is_new && cluster.is_none() {
-            return Ok(client);
-        }
-        let checking = async {
-            if let Some(cluster) = cluster {
-                cluster.check(&client).await?;
+    pub(crate) fn client(&self) -> BoxFuture<'_, Result<Connection, DatabaseError>> {
+        Box::pin(async move {
+            let client = self.pool.get(&self.calls, self.uses_reserve).await?;
+            // A new connection may lead to another database.
+            let is_new = Client::metrics(&client).recycle_count == 0 || !self.pool.knows_settings();
+            let cluster = self.cluster.as_ref().filter(|it| is_new || it.is_check_due());
+            if !is_new && cluster.is_none() {
+                return Ok(client);
             }
-            if is_new { self.pool.read_settings(&client).await } else { Ok(()) }
-        };
-        let checked = timeout(CALL_TIME_MAX, Box::pin(checking)).await;
-        match checked {
-            Ok(Ok(())) => Ok(client),
-            Ok(Err(error)) => self.settle(client, Ok(Err(error))),
-            Err(late) => self.settle(client, Err(late)),
-        }
+            let checking = async {
+                if let Some(cluster) = cluster {
+                    cluster.check(&client).await?;
+                }
+                if is_new { self.pool.read_settings(&client).await } else { Ok(()) }
+            };
+            let checked = timeout(CALL_TIME_MAX, Box::pin(checking)).await;
+            match checked {
+                Ok(Ok(())) => Ok(client),
+                Ok(Err(error)) => self.settle(client, Ok(Err(error))),
+                Err(late) => self.settle(client, Err(late)),
+            }
+        })
     }
 }
 

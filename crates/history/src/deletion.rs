@@ -10,6 +10,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use waxwing_base::types::NodeName;
 use waxwing_membership::MemberState;
 use waxwing_pubsub::history::{Deletion, SecondCopy, Stamp, Start};
@@ -119,17 +120,19 @@ impl HistoryService {
     }
 
     /// Deletes messages on all nodes.
-    pub async fn delete(&self, deletion: Deletion) -> DeletionResult {
-        self.until_restored().await;
-        let (mut deleted, key) = self.delete_on_all(deletion.clone()).await;
-        if key.is_some() {
-            let (repeats, _) = self.delete_on_all(Deletion { key, ..deletion }).await;
-            deleted.messages = deleted.messages.max(repeats.messages.min(1));
-            deleted.missing.extend(repeats.missing);
-        }
-        deleted.missing.sort();
-        deleted.missing.dedup();
-        deleted
+    pub fn delete(&self, deletion: Deletion) -> BoxFuture<'_, DeletionResult> {
+        Box::pin(async move {
+            self.until_restored().await;
+            let (mut deleted, key) = self.delete_on_all(deletion.clone()).await;
+            if key.is_some() {
+                let (repeats, _) = self.delete_on_all(Deletion { key, ..deletion }).await;
+                deleted.messages = deleted.messages.max(repeats.messages.min(1));
+                deleted.missing.extend(repeats.missing);
+            }
+            deleted.missing.sort();
+            deleted.missing.dedup();
+            deleted
+        })
     }
 
     /// Also returns the key of the one message that the deletion names.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{NodeName, Time, Topic};
 use waxwing_pubsub::Mailbox;
@@ -71,41 +71,49 @@ impl HistoryService {
     /// the missed messages are read and put into the mailbox. If they are many, the others follow
     /// like those of a slow subscriber. `began` is when the client has sent its request. The live
     /// members in `missing` and the down ones in `absent` have not confirmed the subscribe.
-    pub async fn finish_joins(
-        &self,
-        mailbox: &Arc<Mailbox>,
+    pub fn finish_joins<'a>(
+        &'a self,
+        mailbox: &'a Arc<Mailbox>,
         joins: Vec<Join>,
-        [missing, absent]: [&[NodeName]; 2],
+        [missing, absent]: [&'a [NodeName]; 2],
         began: Time,
-    ) -> Vec<TopicStart> {
-        self.until_restored().await;
-        let (now, confirm) = (self.clock.now(), self.confirm_limit());
-        self.until_learned().await;
-        let reading = joins.iter().filter(|join| join.reads());
-        let soon = now + confirm;
-        let until = |join: &Join| if join.is_return { soon.max(began + SETTLE_MAX) } else { soon };
-        let is_settled = match reading.map(until).max() {
-            Some(until) => {
-                (missing.is_empty() && self.settled_by_rounds(&joins, until).await)
-                    || self.settled(until).await
+    ) -> BoxFuture<'a, Vec<TopicStart>> {
+        Box::pin(async move {
+            self.until_restored().await;
+            let (now, confirm) = (self.clock.now(), self.confirm_limit());
+            self.until_learned().await;
+            let reading = joins.iter().filter(|join| join.reads());
+            let soon = now + confirm;
+            let until =
+                |join: &Join| if join.is_return { soon.max(began + SETTLE_MAX) } else { soon };
+            let is_settled = match reading.map(until).max() {
+                Some(until) => {
+                    (missing.is_empty() && self.settled_by_rounds(&joins, until).await)
+                        || self.settled(until).await
+                }
+                None => missing.is_empty() && absent.is_empty(),
+            };
+            // These members may publish messages before they know of the subscription.
+            let late = missing.iter().chain(absent).filter(|_| !is_settled);
+            let late: Vec<_> = late.map(|name| name.as_str().into()).collect();
+            self.registry
+                .history()
+                .progress
+                .lock()
+                .miss(&joins.iter().map(|join| &join.topic), &late);
+            if !late.is_empty() {
+                self.note_doubt();
             }
-            None => missing.is_empty() && absent.is_empty(),
-        };
-        // These members may publish messages before they know of the subscription.
-        let late = missing.iter().chain(absent).filter(|_| !is_settled);
-        let late: Vec<_> = late.map(|name| name.as_str().into()).collect();
-        self.registry.history().progress.lock().miss(&joins.iter().map(|join| &join.topic), &late);
-        if !late.is_empty() {
-            self.note_doubt();
-        }
-        let (reading, new): (Vec<_>, Vec<_>) =
-            joins.into_iter().partition(|join| join.since.is_some());
-        let mut starts: Vec<_> = new.into_iter().map(|join| self.begin(mailbox, join)).collect();
-        if !reading.is_empty() {
-            let until = soon.max(began + JOIN_MAX);
-            starts.extend(self.recover(mailbox, reading, is_settled, until).await);
-        }
-        starts
+            let (reading, new): (Vec<_>, Vec<_>) =
+                joins.into_iter().partition(|join| join.since.is_some());
+            let mut starts: Vec<_> =
+                new.into_iter().map(|join| self.begin(mailbox, join)).collect();
+            if !reading.is_empty() {
+                let until = soon.max(began + JOIN_MAX);
+                starts.extend(self.recover(mailbox, reading, is_settled, until).await);
+            }
+            starts
+        })
     }
 
     /// Like `settled`, without another request.

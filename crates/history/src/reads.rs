@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use waxwing_base::history_rules::Keep;
@@ -278,13 +278,15 @@ impl HistoryService {
     }
 
     /// Reads a page of a topic's history, with everything that was confirmed before the call.
-    pub async fn read_page(&self, topic: Topic, since: Since, most: u32) -> HistoryPage {
-        self.until_restored().await;
-        self.until_learned().await;
-        let wanted = ReadRange { since, upto: None, most };
-        let until = self.clock.now() + JOIN_MAX;
-        let missed = self.read_until(until, &topic, &wanted, ANSWER_BYTES, None).await;
-        let MissedMessages { batches, position, more, loss, .. } = (*missed).clone();
-        HistoryPage { batches, position, more, loss }
+    pub fn read_page(&self, topic: Topic, since: Since, most: u32) -> BoxFuture<'_, HistoryPage> {
+        Box::pin(async move {
+            self.until_restored().await;
+            self.until_learned().await;
+            let wanted = ReadRange { since, upto: None, most };
+            let until = self.clock.now() + JOIN_MAX;
+            let missed = self.read_until(until, &topic, &wanted, ANSWER_BYTES, None).await;
+            let MissedMessages { batches, position, more, loss, .. } = (*missed).clone();
+            HistoryPage { batches, position, more, loss }
+        })
     }
 }

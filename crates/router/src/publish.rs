@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use waxwing_base::injected_bugs::{self, InjectedBug};
@@ -177,39 +178,45 @@ impl EnqueuedPublish {
         let Self { router, published, pending } = self;
         match pending {
             None => published,
-            // Boxed, because each publish copies its future several times.
-            Some(pending) => Box::pin(pending.wait(&router, published)).await,
+            Some(pending) => pending.wait(&router, published).await,
         }
     }
 }
 
 impl PendingConfirmation {
-    async fn wait(self: Box<Self>, router: &Router, mut published: Published) -> Published {
-        let Self { interested_peers, answers, since, kept, store } = *self;
-        let answers = async {
-            match answers {
-                Answers::None => SmallVec::new(),
-                Answers::Requested(request, recipients) => {
-                    request.answers(&recipients, router.confirm_limit()).await
+    /// Boxed, because each publish copies its future several times.
+    fn wait(
+        self: Box<Self>,
+        router: &Router,
+        mut published: Published,
+    ) -> BoxFuture<'_, Published> {
+        Box::pin(async move {
+            let Self { interested_peers, answers, since, kept, store } = *self;
+            let answers = async {
+                match answers {
+                    Answers::None => SmallVec::new(),
+                    Answers::Requested(request, recipients) => {
+                        request.answers(&recipients, router.confirm_limit()).await
+                    }
+                    Answers::Forwarded(answers) => answers.await.unwrap_or_default(),
                 }
-                Answers::Forwarded(answers) => answers.await.unwrap_or_default(),
-            }
-        };
-        let (answers, without_stamp) = match kept {
-            None => (answers.await, 0),
-            Some(last) => {
-                let confirmed = router.history.confirm(last, store, since);
-                let (answers, (is_copied, is_stored), without_stamp) =
-                    tokio::join!(answers, confirmed, router.spread_stamp());
-                published.is_stored = is_stored;
-                published.copies += u32::from(is_copied);
-                (answers, without_stamp)
-            }
-        };
-        router.count_answers(&mut published, &interested_peers, &answers, since);
-        // The order needs the stamp on each peer, even on one that needs no message.
-        published.unknown = published.unknown.max(without_stamp);
-        published
+            };
+            let (answers, without_stamp) = match kept {
+                None => (answers.await, 0),
+                Some(last) => {
+                    let confirmed = router.history.confirm(last, store, since);
+                    let (answers, (is_copied, is_stored), without_stamp) =
+                        tokio::join!(answers, confirmed, router.spread_stamp());
+                    published.is_stored = is_stored;
+                    published.copies += u32::from(is_copied);
+                    (answers, without_stamp)
+                }
+            };
+            router.count_answers(&mut published, &interested_peers, &answers, since);
+            // The order needs the stamp on each peer, even on one that needs no message.
+            published.unknown = published.unknown.max(without_stamp);
+            published
+        })
     }
 }
 
@@ -294,26 +301,38 @@ impl Router {
     }
 
     /// The steps that only a key or another instance requires. Fails if the publish is unnecessary.
-    async fn prepare(&self, publish: &mut Publish) -> Result<Option<Box<KeyGuard>>, SeenKey> {
-        let Publish { topic, messages, reach, .. } = &mut *publish;
-        if !matches!(reach, DeliveryScope::Instance(_)) {
-            messages.once = messages.once.map(|key| key.scoped(topic, messages.sender()));
-        }
-        let keep = publish.history.as_ref().map(|kept| kept.keep);
-        if publish.confirm == Confirm::Cluster && keep.is_some_and(|keep| keep.store) {
-            self.history.follow_other_instances().await;
-        }
-        let guard = self.lock_key(publish).await;
-        if let Some(seen) =
-            guard.as_ref().and_then(|it| it.seen).filter(|it| self.replaces(it, publish))
-        {
-            return Err(seen);
-        }
-        if publish.reach == DeliveryScope::Cluster {
-            let served = || self.groups.names_of(&publish.topic);
-            self.history.relay(&publish.topic, &publish.messages, publish.exclude, keep, served);
-        }
-        Ok(guard.map(Box::new))
+    /// Boxed, because each publish copies its future several times.
+    fn prepare<'a>(
+        &'a self,
+        publish: &'a mut Publish,
+    ) -> BoxFuture<'a, Result<Option<Box<KeyGuard>>, SeenKey>> {
+        Box::pin(async move {
+            let Publish { topic, messages, reach, .. } = &mut *publish;
+            if !matches!(reach, DeliveryScope::Instance(_)) {
+                messages.once = messages.once.map(|key| key.scoped(topic, messages.sender()));
+            }
+            let keep = publish.history.as_ref().map(|kept| kept.keep);
+            if publish.confirm == Confirm::Cluster && keep.is_some_and(|keep| keep.store) {
+                self.history.follow_other_instances().await;
+            }
+            let guard = self.lock_key(publish).await;
+            if let Some(seen) =
+                guard.as_ref().and_then(|it| it.seen).filter(|it| self.replaces(it, publish))
+            {
+                return Err(seen);
+            }
+            if publish.reach == DeliveryScope::Cluster {
+                let served = || self.groups.names_of(&publish.topic);
+                self.history.relay(
+                    &publish.topic,
+                    &publish.messages,
+                    publish.exclude,
+                    keep,
+                    served,
+                );
+            }
+            Ok(guard.map(Box::new))
+        })
     }
 
     /// Answers a repeated publish for its first batch, which may still wait for its confirmation.
@@ -349,9 +368,7 @@ impl Router {
     ) -> Result<EnqueuedPublish, PublishError> {
         let mut guard = None;
         if publish.messages.once.is_some() || self.history.has_other_instances() {
-            // Boxed, because each publish copies its future several times.
-            let prepared = Box::pin(self.prepare(&mut publish)).await;
-            match prepared {
+            match self.prepare(&mut publish).await {
                 Ok(taken) => (guard, now) = (taken, self.clock.now()),
                 Err(seen) => return Ok(self.repeated(&publish, &seen)),
             }

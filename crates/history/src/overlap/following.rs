@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use waxwing_base::types::Topic;
 use waxwing_pubsub::history::log::{Content, Item, Items};
 use waxwing_pubsub::history::{Log, OTHER_INSTANCE, Start};
@@ -27,27 +28,29 @@ impl HistoryService {
         let overlap = &self.overlap;
         if overlap.is_on()
             && !overlap.is_slow.load(Ordering::Relaxed)
-            && tokio::time::timeout(FOLLOW_WAIT, Box::pin(self.follow_logs())).await.is_err()
+            && tokio::time::timeout(FOLLOW_WAIT, self.follow_logs()).await.is_err()
         {
             overlap.is_slow.store(true, Ordering::Relaxed);
         }
     }
 
     /// Reads all that was stored before the call. Returns false if the database fails.
-    pub(super) async fn follow_logs(&self) -> bool {
-        let overlap = &self.overlap;
-        let run = async {
-            let (logs, began) = (overlap.state.lock().logs.clone(), self.clock.now());
-            let Some(database) = overlap.database.get() else { return true };
-            let mut is_read = true;
-            for (start, after) in logs {
-                is_read = is_read && self.follow_log(database, start, after).await.is_ok();
-            }
-            let is_slow = !is_read || self.clock.now() - began > FOLLOW_WAIT;
-            overlap.is_slow.store(is_slow, Ordering::Relaxed);
-            is_read
-        };
-        overlap.following.begin_or_join(run).await
+    pub(super) fn follow_logs(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async move {
+            let overlap = &self.overlap;
+            let run = async {
+                let (logs, began) = (overlap.state.lock().logs.clone(), self.clock.now());
+                let Some(database) = overlap.database.get() else { return true };
+                let mut is_read = true;
+                for (start, after) in logs {
+                    is_read = is_read && self.follow_log(database, start, after).await.is_ok();
+                }
+                let is_slow = !is_read || self.clock.now() - began > FOLLOW_WAIT;
+                overlap.is_slow.store(is_slow, Ordering::Relaxed);
+                is_read
+            };
+            overlap.following.begin_or_join(run).await
+        })
     }
 
     /// A run that is cancelled can be repeated, because the copy and the topics skip what they
