@@ -266,7 +266,12 @@ mod tests {
 
     #[test]
     fn reason_names_the_io_error() {
-        for (number, expected) in [(24, TOO_MANY_FILES), (111, "connection refused")] {
+        // EMFILE is 24 on Linux and macOS, but the number of a refusal differs.
+        let is_refusal = |number: &i32| {
+            io::Error::from_raw_os_error(*number).kind() == io::ErrorKind::ConnectionRefused
+        };
+        let refused = (1..200).find(is_refusal).unwrap();
+        for (number, expected) in [(24, TOO_MANY_FILES), (refused, "connection refused")] {
             assert_eq!(reason(&io::Error::from_raw_os_error(number)), expected);
         }
     }

@@ -106,10 +106,17 @@ mod tests {
     #[test]
     fn errors_have_short_descriptions() {
         let connect = |source| LinkError::Connect { address: "b:7401".to_owned(), source };
+        // The numbers of system errors differ between systems.
+        let system = |kind: io::ErrorKind| {
+            (1..200).map(io::Error::from_raw_os_error).find(|error| error.kind() == kind).unwrap()
+        };
         for (error, expected) in [
-            (connect(io::Error::from_raw_os_error(111)), "connection refused"),
+            (connect(system(io::ErrorKind::ConnectionRefused)), "connection refused"),
             (connect(io::ErrorKind::TimedOut.into()), "no answer from b:7401"),
-            (connect(io::Error::from_raw_os_error(113)), "cannot reach b:7401: No route to host"),
+            (
+                connect(system(io::ErrorKind::HostUnreachable)),
+                "cannot reach b:7401: No route to host",
+            ),
             (
                 connect(io::Error::other("failed to lookup address information")),
                 "cannot reach b:7401: failed to lookup address information",
