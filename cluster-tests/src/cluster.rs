@@ -17,12 +17,14 @@ use tokio::sync::RwLockReadGuard;
 use waxwing_base::types::Time;
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
+use crate::binary;
 use crate::cli;
 use crate::client::{Client, ClientError};
 use crate::connector::{Addresses, Nodes};
 use crate::documents::{Metrics, Status};
 use crate::gate;
 use crate::history::Recorder;
+use crate::http;
 use crate::ports::Ports;
 use crate::process;
 use crate::proxy_mesh::ProxyMesh;
@@ -105,6 +107,8 @@ impl Cluster {
                 Node::new(i, ports[i], args, dir.path(), options.descriptors).with_prefix(prefix)
             })
             .collect();
+        // The first call builds the program, which is no part of the cluster's age.
+        let _ = binary::path();
         let started = clock.now();
         for i in options.order.of(n) {
             nodes[i].start();
@@ -243,20 +247,30 @@ impl Cluster {
     }
 
     pub async fn status(&self, i: usize) -> Status {
-        self.nodes[i].status().await.unwrap_or_else(|error| panic!("status of node {i}: {error:#}"))
+        Status::parse(&self.get(i, "/status").await)
+            .unwrap_or_else(|error| panic!("status of node {i}: {error:#}"))
     }
 
     pub async fn metrics(&self, i: usize) -> Metrics {
-        self.nodes[i]
-            .metrics()
-            .await
-            .unwrap_or_else(|error| panic!("metrics of node {i}: {error:#}"))
+        Metrics(self.get(i, "/metrics").await)
     }
 
-    /// Runs `waxwing --node ADDRESS ARGS` with the address of node `i`.
+    /// Returns the body of a page of node `i`. Unlike `http::get`, this has the ordinary wait.
+    async fn get(&self, i: usize, path: &str) -> String {
+        let (line, what) = (format!("GET {path}"), format!("{path} of node {i}"));
+        let request = http::request(self.nodes[i].ports.http, &line, "", "");
+        let response = wait::within(&what, request).await;
+        let response = response.unwrap_or_else(|error| panic!("{what}: {error:#}"));
+        assert_eq!(response.status, 200, "{what}: {}", response.body);
+        response.body
+    }
+
+    /// Runs `waxwing --node ADDRESS ARGS` with the address of node `i`. The command waits for each
+    /// answer as long as a test does.
     pub async fn cli(&self, i: usize, args: &[&str]) -> cli::Output {
         let address = self.nodes[i].ports.grpc.to_string();
-        let mut all = vec!["--node", address.as_str()];
+        let timeout = format!("--timeout={}s", wait::TIMEOUT.as_secs());
+        let mut all = vec!["--node", address.as_str(), timeout.as_str()];
         all.extend_from_slice(args);
         cli::run_async(&all).await
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use tonic::transport::Channel;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
@@ -131,6 +132,8 @@ impl Cluster {
     pub async fn start_with(names: &[&str], change: impl Fn(&mut Config)) -> Self {
         let configs = names.iter().map(|name| {
             let mut config = Config::for_test(name);
+            // A slow member still confirms in time.
+            config.limits.confirm = Duration::from_secs(3_600);
             change(&mut config);
             config
         });

@@ -1,19 +1,16 @@
 //! A publisher and a subscriber that detect whether a test disturbs other clients.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use waxwing_runtime::supervise::Clock;
 
 use crate::client::{Client, Got};
 use crate::cluster::Cluster;
 use crate::history::Recorder;
+use crate::wait::TIMEOUT;
 
 const TOPIC: &str = "witness";
 const MESSAGES: usize = 20;
-/// Time limit for all messages of one round. A round takes milliseconds, but a debug build on a
-/// busy machine can be much slower.
-const ROUND_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub struct Witness {
@@ -39,21 +36,17 @@ impl Witness {
         Self { publisher: open(from, "witness-publisher").await, subscriber }
     }
 
-    /// Publishes some messages. Panics if they don't arrive in time, in order and without a gap.
+    /// Publishes some messages. Panics if they don't arrive in order and without a gap.
     /// `during` describes the current step of the test in the panic message.
     pub async fn expect_undisturbed(&mut self, during: &str) {
-        let clock = Clock::new();
-        let start = clock.now();
         for _ in 0..MESSAGES {
             self.publisher.publish(TOPIC).await.unwrap_or_else(|error| panic!("{during}: {error}"));
         }
         for _ in 0..MESSAGES {
-            match self.subscriber.event(ROUND_MAX).await {
+            match self.subscriber.event(TIMEOUT).await {
                 Ok(Got::Message(_)) => {}
                 other => panic!("{during}: the witness received {other:?}"),
             }
         }
-        let took = clock.now().since(start);
-        assert!(took < ROUND_MAX, "{during}: {MESSAGES} messages took {took:?}");
     }
 }

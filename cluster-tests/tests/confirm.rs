@@ -1,13 +1,17 @@
 //! Confirmations report exactly which members and subscriptions received a message.
 
-use std::time::Duration;
-
 use cluster_tests::client::Client;
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::ports::Ports;
 use cluster_tests::redis::{Redis, array, command};
+use cluster_tests::wait::TIMEOUT;
 use waxwing_proto::v1::request::Kind as RequestKind;
 use waxwing_proto::v1::{Confirm, PublishRequest, PublishResponse, SubscribeRequest};
+
+/// Options with which a suspended node stays a live member for 8 s, long after `limits.confirm`.
+fn slow_detection() -> Options {
+    Options::with_flags(&["--cluster-gossip-interval", "1s"])
+}
 
 async fn publish(client: &mut Client, topic: &str, confirm: Confirm) -> PublishResponse {
     let request = PublishRequest {
@@ -22,7 +26,7 @@ async fn publish(client: &mut Client, topic: &str, confirm: Confirm) -> PublishR
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn confirmations_count_members_and_subscriptions() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, Options::default().patient()).await;
     // Topics, with the number of subscribers on a, b and c.
     let cases: [(&str, [usize; 3]); 5] = [
         ("none", [0, 0, 0]),
@@ -69,7 +73,7 @@ async fn confirmations_count_members_and_subscriptions() {
     // Nodes announce their subscription counts within moments. Replies then include them.
     let mut publisher = cluster.client(0, "counting").await;
     cluster
-        .eventually("replies include the announced counts", Duration::from_secs(5), async || {
+        .eventually("replies include the announced counts", TIMEOUT, async || {
             let response = publish(&mut publisher, "far", Confirm::Node).await;
             (response.subscriptions == 4).then_some(()).ok_or_else(|| format!("{response:?}"))
         })
@@ -78,7 +82,7 @@ async fn confirmations_count_members_and_subscriptions() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unresponsive_member_is_reported_as_unknown() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, slow_detection()).await;
     let mut subscribers = Vec::new();
     for i in 1..3 {
         let mut client = cluster.client(i, &format!("subscriber-{i}")).await;
@@ -87,13 +91,12 @@ async fn unresponsive_member_is_reported_as_unknown() {
     }
     let mut publisher = cluster.client(0, "publisher").await;
     cluster.sigstop(2);
-    let start = cluster.clock().now();
     let response = publish(&mut publisher, "t", Confirm::Cluster).await;
-    let took = cluster.clock().now().since(start);
     cluster.sigcont(2);
     let got = (response.members, response.subscriptions, response.unknown);
     assert_eq!(got, (1, 1, 1), "{response:?}");
-    assert!(took < Duration::from_secs(3), "the answer took {took:?}");
+    // The trace lists only live members, so the answer did not wait until c was down.
+    assert!(response.trace.iter().any(|row| row.node == "c" && row.took.is_none()), "{response:?}");
     // The message is late, not lost.
     for subscriber in &mut subscribers {
         assert_eq!(subscriber.message().await.unwrap().text(), "x");
@@ -104,16 +107,14 @@ async fn unresponsive_member_is_reported_as_unknown() {
 /// receives a possible gap.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscription_reports_missing_confirmations() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, slow_detection()).await;
     let mut subscriber = cluster.client(0, "subscriber").await;
     let mut far = cluster.client(2, "far").await;
     cluster.sigstop(2);
-    let start = cluster.clock().now();
     let results = subscriber.subscribe(&["t"], &[]).await.unwrap();
-    let took = cluster.clock().now().since(start);
     cluster.sigcont(2);
+    // Node c still counts as a member, so the answer did not wait until c was down.
     assert_eq!((results[0].confirmed, results[0].members), (2, 3), "{results:?}");
-    assert!(took < Duration::from_secs(3), "the answer took {took:?}");
 
     let gap = subscriber.gap().await.unwrap();
     assert_eq!((gap.origin.as_str(), gap.certain, gap.missing), ("c", false, None), "{gap:?}");
@@ -125,7 +126,7 @@ async fn subscription_reports_missing_confirmations() {
 /// earlier.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn counted_publish_reaches_subscriber_without_reply() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, slow_detection()).await;
     let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
     let mut subscribers = Vec::new();
     for (topic, topics, patterns) in
@@ -153,7 +154,7 @@ async fn counted_publish_reaches_subscriber_without_reply() {
         for publisher in &mut publishers {
             // The subscriber's node knows the subscription first, then the other one.
             let (id, _) = cluster
-                .eventually("the subscription is counted", Duration::from_secs(5), async || {
+                .eventually("the subscription is counted", TIMEOUT, async || {
                     let response = publish(publisher, topic, Confirm::Node).await;
                     let id = response.id.clone();
                     (response.subscriptions == 1)

@@ -1,22 +1,37 @@
 //! A draining node moves its clients to other nodes without losing messages.
 
+use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster_tests::check;
 use cluster_tests::client::TIMEOUT;
 use cluster_tests::cluster::{Cluster, Options};
-use cluster_tests::history::{Kind, Op};
+use cluster_tests::history::{Kind, Op, Record};
 use cluster_tests::roaming::{RoamingPublisher, RoamingSubscriber};
+use cluster_tests::{http, wait};
 use futures_util::future::join_all;
 use nix::sys::signal::Signal;
+
+/// Counts the confirmed messages that subscribers have not received yet.
+fn outstanding(history: &[Record], subscribers: usize) -> usize {
+    let (mut confirmed, mut received) = (0, HashSet::new());
+    for record in history {
+        if let Op::Message { message, .. } = &record.op {
+            received.insert((&record.proc, message));
+        } else if record.kind == Kind::Ok && matches!(record.op, Op::Publish(_)) {
+            confirmed += 1;
+        }
+    }
+    (confirmed * subscribers).saturating_sub(received.len())
+}
 
 /// Drains node a, which serves most of five subscribers and three publishers, while all of them are
 /// active.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sigterm_under_load_loses_no_messages() {
     const DRAINED: usize = 0;
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, Options::default().patient()).await;
     let mut subscribers = Vec::new();
     for (number, node) in [DRAINED, DRAINED, DRAINED, 1, 2].into_iter().enumerate() {
         let client = cluster.client(node, &format!("subscriber-{number}")).await;
@@ -30,6 +45,7 @@ async fn sigterm_under_load_loses_no_messages() {
         publishers.push(RoamingPublisher::new(client, cluster.recorder()));
     }
 
+    let readers = subscribers.len();
     let stop_publishing = AtomicBool::new(false);
     let stop_reading = AtomicBool::new(false);
     let publishing = join_all(publishers.iter_mut().map(async |publisher| {
@@ -58,17 +74,11 @@ async fn sigterm_under_load_loses_no_messages() {
     };
     let all_received = async {
         let (moves, ()) = tokio::join!(publishing, draining);
-        // When the history does not grow for 500 ms, all published messages have arrived.
-        let mut seen = (0, cluster.clock().now());
-        let is_quiet = async || {
-            let count = cluster.recorder().history().len();
-            if count != seen.0 {
-                seen = (count, cluster.clock().now());
-            }
-            let silence = cluster.clock().now().since(seen.1);
-            (silence > Duration::from_millis(500)).then_some(()).ok_or_else(|| "busy".to_owned())
+        let has_arrived = async || match outstanding(&cluster.recorder().history(), readers) {
+            0 => Ok(()),
+            count => Err(format!("{count} are missing")),
         };
-        cluster.eventually("all messages have arrived", TIMEOUT, is_quiet).await;
+        cluster.eventually("all messages have arrived", wait::TIMEOUT, has_arrived).await;
         stop_reading.store(true, Ordering::Relaxed);
         moves
     };
@@ -80,8 +90,7 @@ async fn sigterm_under_load_loses_no_messages() {
     let gaps: Vec<_> =
         history.iter().filter(|record| matches!(record.op, Op::Gap { .. })).collect();
     assert!(gaps.is_empty(), "{gaps:?}");
-    let failed =
-        |record: &&_| matches!(record, cluster_tests::history::Record { kind: Kind::Fail, .. });
+    let failed = |record: &&_| matches!(record, Record { kind: Kind::Fail, .. });
     assert_eq!(history.iter().filter(failed).count(), 0);
     check::expect_guarantees_met(cluster.recorder(), &cluster.dir());
 }
@@ -97,10 +106,10 @@ async fn draining_node_closes_its_port() {
     assert_eq!(away.endpoints, [other.as_str()], "{away:?}");
     assert!(away.grace.is_some_and(|grace| grace.seconds > 0), "{away:?}");
 
-    let ready = cluster_tests::http::get(cluster.node(0).ports.http, "/readyz").await.unwrap();
-    assert_eq!(ready.status, 503, "{ready:?}");
-    let lives = cluster_tests::http::get(cluster.node(0).ports.http, "/healthz").await.unwrap();
-    assert_eq!(lives.status, 200, "{lives:?}");
+    let ready = http::exchange(cluster.node(0).ports.http, "GET /readyz", "", "").await;
+    assert_eq!(ready.0, 503, "{ready:?}");
+    let lives = http::exchange(cluster.node(0).ports.http, "GET /healthz", "", "").await;
+    assert_eq!(lives.0, 200, "{lives:?}");
     cluster
         .eventually("b lists a as draining", TIMEOUT, async || {
             let row = cluster.status(1).await.member("a");
@@ -119,7 +128,8 @@ async fn draining_node_closes_its_port() {
     // Attached clients are still served. A second signal ends the node at once.
     client.publish_text("t", "still attached").await.unwrap();
     cluster.node(0).signal(Signal::SIGTERM);
-    cluster.node(0).exit(Duration::from_secs(5)).await.unwrap();
+    cluster.node(0).exit(wait::TIMEOUT).await.unwrap();
+    assert!(cluster.node(0).log_text().contains("a second signal ended the node"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

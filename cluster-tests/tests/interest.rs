@@ -14,7 +14,7 @@ async fn session_subscribes_to_100000_topics() {
     const AT_ONCE: usize = 2_000;
     const SAMPLES: usize = 1_000;
     let _alone = gate::flooding().await;
-    let cluster = Cluster::start(2, Options::default()).await;
+    let cluster = Cluster::start(2, Options::default().patient()).await;
     let topic = |i: usize| format!("device:{i}:state");
 
     let mut subscriber = cluster.client(0, "subscriber").await;
@@ -62,7 +62,7 @@ async fn session_subscribes_to_100000_topics() {
 async fn publish_without_subscribers_is_not_forwarded() {
     const MESSAGES: usize = 1_000;
     const SIZE: usize = 1_024;
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, Options::default().patient()).await;
     // Other nodes have subscriptions to similar topics.
     let mut subscriber = cluster.client(1, "subscriber").await;
     subscriber
@@ -104,7 +104,7 @@ async fn subscription_churn_causes_no_interest_snapshots() {
     const ROUNDS: usize = 100;
     const AT_ONCE: usize = 200;
     let _alone = gate::flooding().await;
-    let cluster = Cluster::start(2, Options::default()).await;
+    let cluster = Cluster::start(2, Options::default().patient()).await;
     let snapshots = async || {
         let mut all = 0.0;
         for i in 0..2 {

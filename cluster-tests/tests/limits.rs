@@ -5,6 +5,7 @@ use std::time::Duration;
 use cluster_tests::check;
 use cluster_tests::client::{Client, Got};
 use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::wait::TIMEOUT;
 use cluster_tests::{gate, http};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
@@ -69,7 +70,9 @@ async fn stopped_reader_does_not_affect_others() {
     // allocator.
     const GROWTH_MAX: u64 = 40 * MIB;
     let _alone = gate::flooding().await;
-    let cluster = Cluster::start(2, Options::with_flags(&["--limits-mailbox", "2MiB"])).await;
+    // The node must not close the stopped reader, however long the flood takes.
+    let flags = ["--limits-mailbox", "2MiB", "--limits-mailbox-stall", "1h"];
+    let cluster = Cluster::start(2, Options::with_flags(&flags).patient()).await;
     let mut stopped = cluster.client(0, "stopped").await;
     let mut beside = cluster.client(0, "beside").await;
     let mut afar = cluster.client(1, "afar").await;
@@ -128,7 +131,7 @@ async fn slow_reader_gets_gap_for_every_loss() {
     let _alone = gate::flooding().await;
     let cluster = Cluster::start(
         2,
-        Options::with_flags(&["--limits-mailbox", "256KiB", "--limits-payload", "64KiB"]),
+        Options::with_flags(&["--limits-mailbox", "256KiB", "--limits-payload", "64KiB"]).patient(),
     )
     .await;
     let mut slow = cluster.client(0, "slow").await;
@@ -142,10 +145,10 @@ async fn slow_reader_gets_gap_for_every_loss() {
     }
     // Publish until the reader has caught up.
     let caught_up = async || {
-        publisher.publish("last").await.map_err(|error| error.to_string())?;
+        let last = publisher.publish("last").await.map_err(|error| error.to_string())?;
         for _ in 0..100_000 {
             match slow.event(Duration::from_millis(200)).await {
-                Ok(Got::Message(message)) if message.topic == "last" => return Ok(()),
+                Ok(Got::Message(message)) if message.id == last.id => return Ok(()),
                 Ok(_) => {}
                 Err(error) => return Err(error.to_string()),
             }
@@ -181,8 +184,9 @@ async fn node_without_descriptors_answers_health_checks() {
         let _ = cluster.cli(0, args).await.expect_code(0);
     }
     for path in ["/healthz", "/readyz"] {
-        let response = http::get(cluster.node(0).ports.http, path).await.unwrap();
-        assert_eq!(response.status, 200, "{path}");
+        let response =
+            http::exchange(cluster.node(0).ports.http, &format!("GET {path}"), "", "").await;
+        assert_eq!(response.0, 200, "{path}: {response:?}");
     }
     let status = cluster.cli(0, &["status", "-o", "json"]).await.expect_code(0);
     assert!(status.json()["problems"].to_string().contains("clients_refused"), "{status:?}");
@@ -209,7 +213,7 @@ async fn sighup_reloads_limits() {
     std::fs::write(&file, "[limits]\npayload = \"4KiB\"\n").unwrap();
     cluster.node(0).signal(nix::sys::signal::Signal::SIGHUP);
     cluster
-        .eventually("the new limit is active", Duration::from_secs(5), async || {
+        .eventually("the new limit is active", TIMEOUT, async || {
             client.publish_text("t", &long).await.map(drop).map_err(|error| error.to_string())
         })
         .await;
@@ -217,7 +221,7 @@ async fn sighup_reloads_limits() {
     std::fs::write(&file, "[limits]\npayload = \"lots\"\n").unwrap();
     cluster.node(0).signal(nix::sys::signal::Signal::SIGHUP);
     cluster
-        .eventually("the error is logged", Duration::from_secs(5), async || {
+        .eventually("the error is logged", TIMEOUT, async || {
             let log = cluster.node(0).log_text();
             log.contains("limits.payload").then_some(()).ok_or_else(|| "not yet".to_owned())
         })

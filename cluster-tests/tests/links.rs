@@ -97,7 +97,7 @@ async fn short_link_cut_loses_no_messages() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn repeated_link_cuts_lose_no_messages() {
     const CUTS: usize = 20;
-    let cluster = Cluster::start(3, Options::proxied()).await;
+    let cluster = Cluster::start(3, Options::proxied().patient()).await;
     let mut subscribers = Vec::new();
     for i in 0..3 {
         let mut client = cluster.client(i, &format!("subscriber-{i}")).await;
@@ -158,7 +158,7 @@ async fn repeated_link_cuts_lose_no_messages() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_or_held_link_loses_no_messages() {
-    let cluster = Cluster::start(2, Options::proxied()).await;
+    let cluster = Cluster::start(2, Options::proxied().patient()).await;
     let mut subscriber = cluster.client(1, "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();
     let mut publisher = cluster.client(0, "publisher").await;
@@ -190,7 +190,7 @@ async fn slow_or_held_link_loses_no_messages() {
 /// The peer does not respond, as if its host had lost power.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_open_link_is_detected_and_reconnected() {
-    let cluster = Cluster::start(3, Options::proxied()).await;
+    let cluster = Cluster::start(3, Options::proxied().patient()).await;
     let mut subscriber = cluster.client(1, "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();
     let mut publisher = cluster.client(0, "publisher").await;
@@ -214,7 +214,7 @@ async fn half_open_link_is_detected_and_reconnected() {
 /// Both sides of a partition serve their clients and merge afterwards.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn isolated_node_serves_clients_and_rejoins() {
-    let cluster = Cluster::start(3, Options::proxied()).await;
+    let cluster = Cluster::start(3, Options::proxied().patient()).await;
     let mut subscribers = Vec::new();
     for i in 0..3 {
         let mut client = cluster.client(i, &format!("subscriber-{i}")).await;
@@ -269,7 +269,7 @@ async fn isolated_node_serves_clients_and_rejoins() {
 /// Messages of a killed member may be lost, so its subscribers receive a possible gap.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_node_causes_possible_gap() {
-    let cluster = Cluster::start(3, Options::default()).await;
+    let cluster = Cluster::start(3, Options::default().patient()).await;
     let mut subscriber = cluster.client(0, "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();
     let mut publisher = cluster.client(1, "publisher").await;

@@ -1,28 +1,20 @@
 //! Nodes find each other and detect members that left or failed.
 //!
-//! The limits in assertions are higher than the design's figures, because debug builds share two
-//! cores with other tests. The design's figures are 3 s to form a cluster, 2 s to detect a kill or a
-//! restart, and 1 s to leave.
+//! The tests of `waxwing-membership` check the times of detection with a simulated clock. The limit
+//! for forming a cluster is higher than the design's 3 s, because debug builds share two cores with
+//! other tests.
 
 use std::time::Duration;
 
 use cluster_tests::cluster::{Cluster, FORM_TIMEOUT, Options, Order};
+use cluster_tests::wait::TIMEOUT;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
 
-const LOST_MAX: Duration = Duration::from_secs(3);
-const LEFT_MAX: Duration = Duration::from_secs(3);
-const BACK_MAX: Duration = Duration::from_secs(5);
 const FORMED_MAX: Duration = Duration::from_secs(10);
 
 /// Waits until every node except `but` lists that member in a state that `is` accepts. The state is
 /// `None` if the member is not listed.
-async fn others_list(
-    cluster: &Cluster,
-    but: usize,
-    what: &str,
-    within: Duration,
-    is: impl Fn(Option<&str>) -> bool,
-) {
+async fn others_list(cluster: &Cluster, but: usize, what: &str, is: impl Fn(Option<&str>) -> bool) {
     let name = cluster.node(but).name.clone();
     let shown = async || {
         for node in cluster.nodes().iter().filter(|node| node.name != name) {
@@ -34,7 +26,7 @@ async fn others_list(
         }
         Ok(())
     };
-    cluster.eventually(what, within, shown).await;
+    cluster.eventually(what, TIMEOUT, shown).await;
 }
 
 async fn form_five(order: Order) -> Cluster {
@@ -58,29 +50,28 @@ async fn five_nodes_detect_kill_restart_and_leave() {
         let before = cluster.status(1).await.member(all[victim]).unwrap().incarnation;
         cluster.kill9(victim);
         let lost = |state: Option<&str>| state == Some("down");
-        others_list(&cluster, victim, "the killed node is listed as down", LOST_MAX, lost).await;
+        others_list(&cluster, victim, "the killed node is listed as down", lost).await;
 
         cluster.restart(victim);
-        cluster.eventually_all_see("the restarted node is ready", BACK_MAX, &all).await;
+        cluster.eventually_all_see("the restarted node is ready", TIMEOUT, &all).await;
         let after = cluster.status(1).await.member(all[victim]).unwrap().incarnation;
         assert!(after > before, "incarnation {after} after {before}");
     }
 
     let left = cluster.cli(2, &["leave", "--self"]);
     let gone = |state: Option<&str>| matches!(state, None | Some("leaving"));
-    let seen = others_list(&cluster, 2, "the node is listed as leaving", LEFT_MAX, gone);
+    let seen = others_list(&cluster, 2, "the node is listed as leaving", gone);
     let (left, ()) = tokio::join!(left, seen);
     let _ = left.expect_code(0);
-    let (status, _) = cluster.node(2).exit(Duration::from_secs(5)).await.unwrap();
+    let (status, _) = cluster.node(2).exit(TIMEOUT).await.unwrap();
     assert!(status.success(), "exit status after a leave: {status}");
+    assert!(!cluster.node(2).log_text().contains("cannot announce the leave"));
     // A node that has left is not listed as down.
     let rest = ["a", "b", "d", "e"];
-    cluster
-        .eventually_all_see("the other four nodes are ready", Duration::from_secs(5), &rest)
-        .await;
-    for node in cluster.nodes().iter().filter(|node| node.name != "c") {
-        let row = node.status().await.unwrap().member("c");
-        assert!(row.as_ref().is_none_or(|row| row.state != "down"), "{}: {row:?}", node.name);
+    cluster.eventually_all_see("the other four nodes are ready", TIMEOUT, &rest).await;
+    for i in [0, 1, 3, 4] {
+        let row = cluster.status(i).await.member("c");
+        assert!(row.as_ref().is_none_or(|row| row.state != "down"), "node {i}: {row:?}");
     }
 }
 
@@ -103,8 +94,7 @@ async fn suspended_node_declares_no_member_dead() {
     cluster.sigstop(2);
     let asleep = cluster.clock().now();
     let down = |state: Option<&str>| state == Some("down");
-    others_list(&cluster, 2, "the suspended node is listed as down", Duration::from_secs(8), down)
-        .await;
+    others_list(&cluster, 2, "the suspended node is listed as down", down).await;
     // The node must be suspended for all of this time.
     tokio::time::sleep(SLEEP.saturating_sub(cluster.clock().now().since(asleep))).await;
     cluster.sigcont(2);
@@ -125,7 +115,7 @@ async fn suspended_node_declares_no_member_dead() {
         }
     };
     cluster.eventually("c has been watched", WATCHED * 2, all_ready).await;
-    cluster.eventually_all_see("c is ready", BACK_MAX, &["a", "b", "c"]).await;
+    cluster.eventually_all_see("c is ready", TIMEOUT, &["a", "b", "c"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

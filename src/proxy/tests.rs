@@ -213,6 +213,11 @@ async fn cut_with_queued_bytes_hits_data() {
     fixture
         .eventually("the data reached the target", |proxy| proxy.report().bytes_upstream == 20)
         .await;
+    // All tasks share one thread. So the echo reaches the proxy while these datagrams pass.
+    for number in 0..2 {
+        fixture.send([number]).await;
+        fixture.receive().await;
+    }
     is_silent(&mut socket).await;
     fixture.proxy.cut();
     assert_eq!(read_error(&mut socket).await, io::ErrorKind::ConnectionReset);

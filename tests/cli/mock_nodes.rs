@@ -49,6 +49,10 @@ impl MockNodes {
 
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = waxwing(args);
+        // A busy machine may exceed the default.
+        if !args.contains(&"--timeout") {
+            command.args(["--timeout", "30s"]);
+        }
         command.env("WAXWING_NODE", self.addresses[0].to_string());
         command
     }

@@ -23,6 +23,8 @@ async fn name_and_one_secret_must_match() {
     let sql = postgres.connect().await;
     let release = "UPDATE waxwing.meta SET cluster = NULL";
     let expire = "UPDATE waxwing.meta SET until = now()";
+    // `now()` stands still in a transaction, so a role ends only with `expire`.
+    sql.run("BEGIN").await;
     for (before, call, expected) in [
         // Only a dispatcher binds.
         ("", "_check_cluster('other', '{x}')", ""),
@@ -48,8 +50,11 @@ async fn name_and_one_secret_must_match() {
         ("", "_request_role('a', 'other', '{y}', 0)", "WXCLU"),
         ("", "_request_role('b', 'shop', '{z}', 0)", "t"),
     ] {
-        sql.run(before).await;
+        sql.run(&format!("{before}; SAVEPOINT step")).await;
         let result = sql.try_column(&format!("SELECT waxwing.{call}")).await;
+        if result.is_err() {
+            sql.run("ROLLBACK TO step").await;
+        }
         let found = result.map_or_else(|error| error[..5].to_owned(), |rows| rows.concat());
         assert_eq!(found, expected, "{call}");
     }

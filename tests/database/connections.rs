@@ -273,8 +273,11 @@ async fn jobs_that_cannot_start_leave_node_idle() {
     let (kind, ()) = tokio::join!(worker, async {
         app.sql.until("SELECT count(*) > 0 FROM waxwing.recent_takes", "t").await;
         until_idle(&app, "waxwing._work|_next_batch|crons|_request_role").await;
-        let status = app.http(Key::Backend, "GET /status", Value::Null).await.1;
-        assert_contains(status, &["the queue has no handler"]);
+        eventually("the status names the queue without a handler", async || {
+            let status = app.http(Key::Backend, "GET /status", Value::Null).await.1.to_string();
+            if status.contains("the queue has no handler") { Ok(()) } else { Err(status) }
+        })
+        .await;
         app.sql.run("SELECT waxwing.enqueue('mail', 'known')").await;
         app.sql.until("SELECT status FROM waxwing.jobs WHERE kind = 'known'", "running").await;
     });

@@ -58,9 +58,10 @@ async fn lease_holder_learns_of_lost_lease() {
     // A dropped lease is no longer renewed.
     drop(second);
     let third = held(&leases, &waiting).await;
-    let granted = leases.acquire(&Acquire::new("other", TTL)).await.unwrap().unwrap();
+    let hour = Duration::from_secs(3_600);
+    let granted = leases.acquire(&Acquire::new("other", hour)).await.unwrap().unwrap();
     assert!(third.token() < granted.token);
-    leases.renew("other", &granted, Some(TTL * 2)).await.unwrap();
+    leases.renew("other", &granted, Some(hour * 2)).await.unwrap();
     leases.release("other", &granted).await.unwrap();
     assert_eq!(leases.renew("other", &granted, None).await, Err(LeaseError::NotHeld));
 

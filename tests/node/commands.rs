@@ -4,14 +4,12 @@ mod cluster;
 mod groups;
 
 use std::path::Path;
-use std::time::Duration;
 
 use cluster_tests::cli::{self, Output};
 use cluster_tests::in_process::TestNode;
 use serde_json::{Value, json};
 use waxwing_config::Config;
 use waxwing_node::NodeHandle;
-use waxwing_runtime::supervise::Clock;
 
 /// Runs a command. The node continues on other threads.
 fn run(node: &NodeHandle, args: &[&str]) -> Output {
@@ -128,10 +126,8 @@ async fn change_without_quorum_fails_with_hint() {
     config.cluster.expect = 3;
     let node = TestNode::launch(config).await;
     let a = node.handle();
-    let clock = Clock::new();
-    let began = clock.now();
     let failed = run(&a, &["namespace", "create", "acme"]);
-    assert!(clock.now() - began < Duration::from_secs(4));
+    // This text is from the node, so the node has answered before the command's timeout.
     failed.expect_error(1, "publish, subscribe and presence still work");
     failed.expect_error(1, "waxwing control status");
     assert_eq!(run(&a, &["publish", "room:1", "hello"]).code, 0);

@@ -42,6 +42,12 @@ fn acquire_request(name: &str) -> v1::AcquireLeaseRequest {
     v1::AcquireLeaseRequest { name: name.to_owned(), ttl, ..Default::default() }
 }
 
+/// A request for a lease that outlasts the test.
+fn lasting_request(name: &str) -> v1::AcquireLeaseRequest {
+    let ttl = Some(Duration::from_secs(3_600).try_into().unwrap());
+    v1::AcquireLeaseRequest { ttl, ..acquire_request(name) }
+}
+
 fn session_request(name: &str, session: &Session) -> v1::AcquireLeaseRequest {
     v1::AcquireLeaseRequest {
         session: session.welcome.resume_token.clone(),

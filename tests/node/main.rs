@@ -37,6 +37,7 @@ mod rights;
 mod secrets;
 mod signals;
 mod start;
+mod time;
 mod tls;
 mod web;
 mod why;

@@ -100,7 +100,9 @@ async fn rights_are_equal_on_all_fronts() {
     let mut keys = tokens::keys();
     let key = keys.add("acme-1", RIGHTS);
     let token = tokens::with_rights("acme-2", RIGHTS);
-    let node = TestNode::ready(keys.config("a")).await;
+    let mut config = keys.config("a");
+    config.limits.linger = std::time::Duration::from_secs(600);
+    let node = TestNode::ready(config).await;
     for credential in [key, token] {
         check_rights(&Caller::with_key(&credential), &node).await;
     }

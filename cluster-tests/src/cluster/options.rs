@@ -74,6 +74,14 @@ impl Options {
         Self { flags: flags.iter().map(|flag| (*flag).to_owned()).collect(), ..Self::default() }
     }
 
+    /// Raises `limits.confirm` to its maximum, so that a slow member still confirms in time. Don't
+    /// use it if a request must be answered while a member is silent.
+    #[must_use]
+    pub fn patient(mut self) -> Self {
+        self.flags.push("--limits-confirm=1m".to_owned());
+        self
+    }
+
     pub(super) fn cluster_name(&self) -> String {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         self.cluster_name.clone().unwrap_or_else(|| {

@@ -20,7 +20,7 @@ fn rejections(metrics: &Metrics) -> f64 {
 /// Starts node c, which must not join a and b. Node a must count a rejection. Nodes a and b must
 /// stay a cluster of two, and c must list neither of them as ready.
 async fn expect_rejected(members: Options, rejected_node: Options) {
-    let mut cluster = Cluster::start(2, members).await;
+    let mut cluster = Cluster::start(2, members.patient()).await;
     let before = rejections(&cluster.metrics(0).await);
     let c = cluster.add(&rejected_node);
     let mut witness = Witness::start(&cluster, 1, 0).await;
@@ -66,7 +66,7 @@ async fn node_without_secret_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_used_name_is_rejected() {
-    let mut cluster = Cluster::start(2, Options::default()).await;
+    let mut cluster = Cluster::start(2, Options::default().patient()).await;
     let mut witness = Witness::start(&cluster, 1, 0).await;
     // A second node b on other ports, while the first one runs.
     let before = cluster.status(0).await.member("b").unwrap();

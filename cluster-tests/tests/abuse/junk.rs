@@ -35,7 +35,7 @@ async fn send_junk(address: SocketAddr, junk: &[u8]) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_bytes_do_not_affect_other_clients() {
     const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-    let cluster = Cluster::start(2, Options::default()).await;
+    let cluster = Cluster::start(2, Options::default().patient()).await;
     let mut witness = Witness::start(&cluster, 1, 0).await;
     let ports = cluster.node(0).ports;
     let with_preface = |rest: &[u8]| [PREFACE, rest].concat();
@@ -86,7 +86,7 @@ async fn invalid_bytes_do_not_affect_other_clients() {
 async fn invalid_datagrams_are_counted_and_not_answered() {
     const DATAGRAMS: u32 = 500;
     let secret = Some("a secret that other nodes do not know".to_owned());
-    let cluster = Cluster::start(2, Options { secret, ..Options::default() }).await;
+    let cluster = Cluster::start(2, Options { secret, ..Options::default() }.patient()).await;
     let mut witness = Witness::start(&cluster, 1, 0).await;
     let rejected = async || cluster.metrics(0).await.sum(names::GOSSIP_REJECTED, &[]);
     let before = rejected().await;
@@ -157,8 +157,8 @@ async fn silent_connections_are_closed() {
     let ports = cluster.node(0).ports;
     let silent =
         [("client port", ports.grpc), ("peer port", ports.peer)].map(async |(name, port)| {
-            let mut stream = TcpStream::connect(port).await.unwrap();
             let start = cluster.clock().now();
+            let mut stream = TcpStream::connect(port).await.unwrap();
             let mut all = Vec::new();
             let end = timeout(TIMEOUT, stream.read_to_end(&mut all)).await;
             assert!(end.is_ok(), "the {name} is still open after {TIMEOUT:?}");

@@ -7,6 +7,7 @@ use cluster_tests::check::presence::{self as check, Name};
 use cluster_tests::client::{Client as RawClient, TIMEOUT};
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::figures;
+use cluster_tests::wait;
 use cluster_tests::watching::Watcher;
 use nix::sys::signal::Signal;
 use waxwing_base::types::Time;
@@ -57,9 +58,11 @@ fn sessions() -> usize {
 }
 
 /// Kills node a together with the clients of its presences.
-async fn kill9(linger: Duration, figure: &str, most: Duration) {
+async fn kill9(linger: Duration, figure: &str) {
     const COUNT: usize = 1_000;
-    let cluster = Cluster::start(3, Options::default()).await;
+    let most = wait::TIMEOUT;
+    // The presences stay for minutes if a node applies its default instead of the client's linger.
+    let cluster = Cluster::start(3, Options::with_flags(&["--presence-linger", "5m"])).await;
     let watchers = watchers(&cluster, &[1, 2]).await;
     let _living = tracker(&cluster, 1, "lives", 20).await;
     let dying = tracker_without_reconnect(&cluster, 0, "dies", COUNT, linger).await;
@@ -103,12 +106,12 @@ async fn kill9(linger: Duration, figure: &str, most: Duration) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_clients_leave_once_without_linger() {
-    kill9(Duration::ZERO, "presence.kill9.linger_0", Duration::from_secs(5)).await;
+    kill9(Duration::ZERO, "presence.kill9.linger_0").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_clients_leave_once_after_linger() {
-    kill9(Duration::from_secs(5), "presence.kill9.linger_5s", Duration::from_secs(12)).await;
+    kill9(Duration::from_secs(5), "presence.kill9.linger_5s").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

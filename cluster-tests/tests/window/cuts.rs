@@ -1,10 +1,11 @@
 //! Tests with links that are cut for a short time.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use cluster_tests::client::Client;
 use cluster_tests::cluster::{Cluster, Options};
+use cluster_tests::wait::TIMEOUT;
 use cluster_tests::{check, gate};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -69,7 +70,7 @@ async fn most_without_gap(
     };
     let receive = async {
         for next in 1..=messages {
-            let got = subscriber.event(Duration::from_secs(5)).await.unwrap();
+            let got = subscriber.event(TIMEOUT).await.unwrap();
             assert_eq!(number(&got), Some(next), "{got:?}");
             received.send_replace(next);
         }
@@ -85,7 +86,7 @@ async fn frequent_link_cuts_lose_and_repeat_nothing() {
     // them did.
     let (time, hits_enough) =
         if long() { (Duration::from_secs(60), 90.0) } else { (Duration::from_secs(5), 8.0) };
-    let cluster = Cluster::start(2, Options::proxied()).await;
+    let cluster = Cluster::start(2, Options::proxied().patient()).await;
     let discarding = cluster.recorder().discarding();
     let address = |i: usize| cluster.node(i).ports.grpc.to_string();
     let mut subscriber = Client::open(&address(1), "subscriber", &discarding).await.unwrap();
@@ -108,6 +109,8 @@ async fn frequent_link_cuts_lose_and_repeat_nothing() {
     let every = Duration::from_millis(5);
     let begin = clock.now();
     let done = AtomicBool::new(false);
+    // The number of all messages. It is known before the last one is published.
+    let total = AtomicU64::new(u64::MAX);
     let is_over = || done.load(Ordering::Relaxed);
     let hits =
         async || cluster.metrics(0).await.sum(names::LINK_RESUMES, &[("kind", "unacknowledged")]);
@@ -137,24 +140,28 @@ async fn frequent_link_cuts_lose_and_repeat_nothing() {
             sent = due;
         }
         // The last message.
+        total.store(sent + 1, Ordering::Relaxed);
         publisher.publish_frame(&["t"], SIZE).await.unwrap();
         publisher.flush().await.unwrap();
         sent + 1
     };
-    // Receives until the next message is not the expected one.
     let receive = async {
         let mut next = first;
-        loop {
-            match subscriber.event(Duration::from_secs(5)).await {
+        while next - first < total.load(Ordering::Relaxed) {
+            match subscriber.event(TIMEOUT).await {
                 Ok(got) if number(&got) == Some(next) => next += 1,
                 Ok(got) => panic!("{got:?} instead of message {next}"),
-                Err(error) if !is_over() => panic!("message {next}: {error}"),
-                Err(_) => return next - first,
+                Err(error) => panic!("message {next}: {error}"),
             }
         }
+        next - first
     };
     let (sent, received, cuts) = tokio::join!(publish, receive, cut);
     assert_eq!(received, sent, "after {cuts} cuts");
+    // No repeated message and no gap follows the last message.
+    publisher.publish("t").await.unwrap();
+    let got = subscriber.event(TIMEOUT).await.unwrap();
+    assert_eq!(number(&got), Some(first + sent), "{got:?}");
 
     let metrics = cluster.metrics(0).await;
     assert_eq!(metrics.sum(names::LINK_RESUMES, &[("kind", "lost")]), 0.0);

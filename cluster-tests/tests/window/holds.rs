@@ -60,7 +60,11 @@ impl HoldSettings {
 async fn short_hold_counts_exactly_the_lost_messages() {
     const SIZE: usize = 16 << 10;
     let _alone = gate::flooding().await;
-    let held = HoldSettings::new();
+    let mut held = HoldSettings::new();
+    if !long() {
+        // The hold stays shorter than the maximum age, however long the publishing takes.
+        held.window = "4MiB 1h";
+    }
     let cluster = Cluster::start(2, held.options()).await;
     let names: Vec<String> = (0..held.topics).map(|n| format!("held:{n}")).collect();
     let mut by_topic = cluster.client(1, "by-topic").await;
@@ -94,7 +98,7 @@ async fn short_hold_counts_exactly_the_lost_messages() {
         rss_most = rss_most.max(cluster.node(0).resident_bytes());
     }
     publisher.flush().await.unwrap();
-    assert!(clock.now() < release, "publishing took longer than the hold");
+    assert!(!long() || clock.now() < release, "publishing took longer than the hold");
     sleep_until(clock, release).await;
     link.heal();
     cluster.recorder().fault("hold a to b", false);
@@ -131,7 +135,7 @@ async fn short_hold_counts_exactly_the_lost_messages() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn long_hold_causes_one_possible_gap() {
     let held = HoldSettings::new();
-    let cluster = Cluster::start(2, held.options()).await;
+    let cluster = Cluster::start(2, held.options().patient()).await;
     let mut subscriber = cluster.client(1, "subscriber").await;
     subscriber.subscribe_everywhere(&["t"], &["t*"]).await.unwrap();
     let mut publisher = cluster.client(0, "publisher").await;

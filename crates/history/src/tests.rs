@@ -261,7 +261,7 @@ async fn clients_with_equal_messages_share_read_and_result() {
 #[tokio::test]
 async fn returning_client_gets_missed_messages() {
     let node = Node::start(OtherMember::new(&[5, 7])).await;
-    let until = || node.service.clock.now() + Duration::from_secs(5);
+    let until = || node.service.clock.now() + PATIENCE;
     // The node has followed the other log up to here.
     let history = node.service.registry.history();
     history.progress.lock().on_marker(&"b".into(), Some(start()), 10, 1, Time::ZERO);

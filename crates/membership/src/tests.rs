@@ -306,9 +306,14 @@ async fn forgotten_member_is_found_without_seeds() {
 #[tokio::test]
 async fn name_in_use_is_refused_at_another_address() {
     let (a, b, c) = three().await;
-    let error = node("b").seeds(&[a.address]).try_start().await.unwrap_err().to_string();
-    let expected = format!("name `b` is in use by {}, seen 0.", b.address);
-    assert!(error.starts_with(&expected), "{error}");
+    let clock = Clock::new();
+    let began = clock.now();
+    let error = node("b").seeds(&[a.address]).try_start().await.unwrap_err();
+    let expected = format!("name `b` is in use by {}, seen ", b.address);
+    assert!(error.to_string().starts_with(&expected), "{error}");
+    // The seed has heard the holder during the queries.
+    let waited = clock.now().since(began);
+    assert!(matches!(error, MembershipError::NameInUse { seen, .. } if seen < waited), "{error}");
     // A node without seeds learns of the conflict when it gossips.
     let newcomer = node("b").start().await;
     let joined = newcomer.handle.join(vec![c.address.to_string()]).await.unwrap_err();

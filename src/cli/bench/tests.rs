@@ -21,7 +21,7 @@ async fn bench(words: &str) -> anyhow::Result<()> {
     let hub = Hub::new();
     let (a, b) = (hub.node("a").await, hub.node("b").await);
     let nodes = format!("{},{}", a.address, b.address);
-    let line = format!("waxwing --quiet -o json --node {nodes} {words}");
+    let line = format!("waxwing --quiet -o json --timeout 30s --node {nodes} {words}");
     let line = CommandLine::parse_from(line.split(' '));
     run(line.bench, &line.globals).await
 }

@@ -164,12 +164,16 @@ mod tests {
     #[test]
     fn time_awake_does_not_count_as_sleep() {
         let clock = BootClock::new();
+        let awake = Clock::new();
+        let began = awake.now();
         let mut sleep = Sleep::new(clock.clone());
         assert!(sleep.since_last_call() < Duration::from_secs(1));
         for _ in 0..2 {
             clock.jump(Duration::from_secs(3_600));
             let slept = sleep.since_last_call().as_secs_f64();
-            assert!((3_599.0..3_601.0).contains(&slept), "{slept}");
+            // A stall between two clock readings is missing in the result.
+            let least = 3_599.0 - awake.now().since(began).as_secs_f64();
+            assert!((least..3_601.0).contains(&slept), "{slept}");
             assert!(sleep.since_last_call() < Duration::from_secs(1));
         }
     }

@@ -227,7 +227,8 @@ async fn watcher_sees_ended_sessions_but_no_resumes() {
 
     let mut resumed = node.session().await;
     let mut client = node.stream().await;
-    let welcome = client.hello(v1::Hello::default()).await;
+    let long = Some(prost_types::Duration { seconds: 600, nanos: 0 });
+    let welcome = client.hello(v1::Hello { linger: long, ..v1::Hello::default() }).await;
     client.tracked(Kind::Track(track("stays", "", 1))).await;
     assert_eq!(summary(&watcher.presence().await), ["+stays!"]);
     drop(client);

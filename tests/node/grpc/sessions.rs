@@ -50,7 +50,8 @@ async fn unknown_resume_token_starts_session_with_it() {
 
 #[tokio::test]
 async fn resumed_session_receives_one_gap() {
-    let node = TestNode::start().await;
+    let node =
+        TestNode::with_config(|config| config.limits.linger = config.limits.linger_max).await;
     let mut first = node.stream().await;
     let welcome = first.hello(v1::Hello::default()).await;
     drop(first);
@@ -107,7 +108,8 @@ async fn overlapped_attachment_can_only_receive() {
 
 #[tokio::test]
 async fn bye_ends_session_unless_kept() {
-    let node = TestNode::start().await;
+    let node =
+        TestNode::with_config(|config| config.limits.linger = config.limits.linger_max).await;
     for keep_session in [false, true] {
         let mut client = node.stream().await;
         let welcome = client.hello(v1::Hello::default()).await;

@@ -9,20 +9,22 @@ use tonic::Code;
 use waxwing_proto::v1;
 use waxwing_proto::v1::lease_event::Kind;
 
-use super::{LeaseProof, Leases, TTL, acquire_request, now, session_request, single_node};
+use super::{
+    LeaseProof, Leases, TTL, acquire_request, lasting_request, now, session_request, single_node,
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_has_one_holder_until_release_or_expiry() {
     let node = single_node().await;
     let mut leases = Leases::at(&node).await;
-    let first = leases.granted(acquire_request("job")).await;
+    let first = leases.granted(lasting_request("job")).await;
     assert_eq!(first.owner.len(), 16);
     assert_eq!(leases.rejected(acquire_request("job")).await, first.token);
     // The holder can acquire the lease again with its owner value.
     let again =
-        v1::AcquireLeaseRequest { owner: first.owner.clone().into(), ..acquire_request("job") };
+        v1::AcquireLeaseRequest { owner: first.owner.clone().into(), ..lasting_request("job") };
     assert_eq!(leases.granted(again).await.token, first.token);
-    let other = leases.granted(acquire_request("other")).await;
+    let other = leases.granted(lasting_request("other")).await;
     assert!(other.token > first.token && other.owner != first.owner);
     assert_eq!(leases.renew(&first).await.unwrap(), first.token);
     let wrong = |held: &LeaseProof| LeaseProof { owner: other.owner.clone(), ..held.clone() };
@@ -42,16 +44,23 @@ async fn lease_has_one_holder_until_release_or_expiry() {
     assert_eq!(leases.list("", 1).await.unwrap(), (vec!["job".to_owned()], 2));
     assert_eq!(leases.list("o", 0).await.unwrap(), (vec!["other".to_owned()], 1));
 
+    // The holder acquires its lease again to get the short TTL.
+    let shorten = |held: &LeaseProof| v1::AcquireLeaseRequest {
+        owner: held.owner.clone().into(),
+        ..acquire_request("job")
+    };
+
     // A waiting client gets the lease as soon as it is free.
     let mut waiting = Leases::at(&node).await;
     let wait = Some(Duration::from_secs(20).try_into().unwrap());
     let waiter = async {
         let request =
-            v1::AcquireLeaseRequest { wait, note: "second".to_owned(), ..acquire_request("job") };
+            v1::AcquireLeaseRequest { wait, note: "second".to_owned(), ..lasting_request("job") };
         waiting.granted(request).await
     };
     let freed = async {
         // Renewals keep the lease for longer than its TTL.
+        assert_eq!(leases.granted(shorten(&first)).await.token, first.token);
         let (clock, began) = now();
         while clock.now().since(began) < TTL * 3 / 2 {
             tokio::time::sleep(TTL / 8).await;
@@ -66,9 +75,10 @@ async fn lease_has_one_holder_until_release_or_expiry() {
     assert_eq!((info.token, &*info.note, &*info.state), (second.token, "second", "running"));
 
     // Without a renewal, the lease expires.
-    let (clock, renewed) = now();
     leases.renew(&second).await.unwrap();
-    let third = waiting.granted(v1::AcquireLeaseRequest { wait, ..acquire_request("job") }).await;
+    let (clock, renewed) = now();
+    assert_eq!(leases.granted(shorten(&second)).await.token, second.token);
+    let third = waiting.granted(v1::AcquireLeaseRequest { wait, ..lasting_request("job") }).await;
     assert!(
         clock.now().since(renewed) >= TTL,
         "the lease was free after {:?}",
@@ -107,7 +117,7 @@ async fn only_lease_of_a_node_expires_promptly() {
 async fn invalid_lease_requests_are_rejected() {
     let node = single_node().await;
     let mut leases = Leases::at(&node).await;
-    let held = leases.granted(acquire_request("job")).await;
+    let held = leases.granted(lasting_request("job")).await;
     let ttl = |seconds: i64| Some(prost_types::Duration { seconds, nanos: 0 });
     let timed = |ttl| v1::AcquireLeaseRequest { ttl, ..acquire_request("x") };
     let session = Session::open(&Caller::default(), &node, v1::Hello::default()).await;

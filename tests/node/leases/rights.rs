@@ -10,7 +10,7 @@ use tonic::Code;
 use waxwing_proto::v1;
 use waxwing_proto::v1::lease_event::Kind;
 
-use super::{LeaseProof, Leases, acquire_request, session_request};
+use super::{LeaseProof, Leases, acquire_request, lasting_request, session_request};
 use crate::rights::Keys;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -25,10 +25,10 @@ async fn leases_need_right_and_belong_to_namespace() {
     wait_for_quorum(&node).await;
     let mut leases = Leases::of(&Caller::with_key(&key), &node).await;
     let mut others = Leases::of(&Caller::with_key(&other), &node).await;
-    let held = leases.granted(acquire_request("job:1")).await;
-    let secret = others.granted(acquire_request("job:secret")).await;
+    let held = leases.granted(lasting_request("job:1")).await;
+    let secret = others.granted(lasting_request("job:secret")).await;
     // Another namespace has its own lease with the same name.
-    assert!(others.granted(acquire_request("job:1")).await.token != held.token);
+    assert!(others.granted(lasting_request("job:1")).await.token != held.token);
     for name in ["job:secret", "job", "cron"] {
         let rejected = leases.acquire(acquire_request(name)).await.unwrap_err();
         assert_eq!((rejected.code(), &*code(&rejected)), (Code::PermissionDenied, "forbidden"));

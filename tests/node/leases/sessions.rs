@@ -11,14 +11,15 @@ use tonic::Code;
 use waxwing_config::Config;
 use waxwing_proto::v1;
 
-use super::{Leases, TTL, acquire_request, now, session_request, wait_for_voters};
+use super::{Leases, TTL, acquire_request, lasting_request, now, session_request, wait_for_voters};
 
 /// Waits until the leader has expired a new lease whose TTL is longer than `TTL`.
 async fn outlast_ttl(leases: &mut Leases) {
     let ttl = Some((TTL + TTL / 2).try_into().unwrap());
     leases.granted(v1::AcquireLeaseRequest { ttl, ..acquire_request("timer") }).await;
-    leases.wait_for("timer", |lease| lease.is_some()).await;
-    leases.wait_for("timer", |lease| lease.is_none()).await;
+    let wait = Some(TIMEOUT.try_into().unwrap());
+    let next = leases.granted(v1::AcquireLeaseRequest { wait, ..lasting_request("timer") }).await;
+    leases.release(&next).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -55,7 +56,7 @@ async fn session_keeps_its_leases_until_it_ends() {
     at_a.granted(v1::AcquireLeaseRequest { ttl: day, ..session_request("long", &session) }).await;
     at_a.granted(session_request("short", &session)).await;
     drop(session);
-    at_b.wait_for("short", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
+    at_b.wait_for("long", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
     at_b.wait_for("short", |lease| lease.is_none()).await;
     at_b.wait_for("long", |lease| lease.is_some_and(|lease| lease.state == "running")).await;
 

@@ -4,7 +4,7 @@ use cluster_tests::browser::Browser;
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::Session;
 use cluster_tests::live::{Page, sign};
-use cluster_tests::wait::until;
+use cluster_tests::wait::{TIMEOUT, until};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use waxwing_proto::v1;
@@ -12,6 +12,7 @@ use waxwing_rights::AccessPolicy;
 
 use super::{RULE, Site, app_secret, board, claims, count, counter, shows, token, view};
 use crate::rights::tokens::now_s;
+use crate::time::skip;
 
 /// Joins a new page with a seal, and returns the count that it shows.
 async fn count_with(site: &Site, token: &str, seal: &Value) -> Value {
@@ -114,13 +115,13 @@ async fn renew(page: &mut Page, token: &str) -> Value {
     page.request("access_token", json!({ "access_token": token })).await["status"].clone()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn part_ends_with_its_token_unless_renewed() {
     let site = Site::start().await;
     let part = |name: &str, exp: u64| {
         token(json!({ "name": name, "topics": ["team:7"], "track": "room" }), json!({ "exp": exp }))
     };
-    let (short, long) = (now_s() + 3, now_s() + 600);
+    let (short, long) = (now_s() + TIMEOUT.as_secs(), now_s() + 600);
     let (expiring, lasting) = (part("Short", short), part("Long", long));
     let (mut renewed, mut page) = (site.open(&expiring).await, site.open(&expiring).await);
     assert_eq!(renew(&mut renewed, &part("Short", long)).await, "ok");
@@ -138,8 +139,11 @@ async fn part_ends_with_its_token_unless_renewed() {
     // The token of another part doesn't extend this one. Both parts join again.
     assert_eq!(page.join(&lasting).await, Ok(()));
     page.click("add").await.unwrap();
+    skip(TIMEOUT).await;
     page.select(&expiring).end().await;
-    assert_eq!(page.join(&expiring).await.unwrap_err(), "phx_error: token_expired");
+    // The wall clock has skipped no time.
+    let expired = part("Short", now_s() - 1);
+    assert_eq!(page.join(&expired).await.unwrap_err(), "phx_error: token_expired");
     for token in [lasting, part("Short", long)] {
         assert_eq!((page.join(&token).await, count(&page)), (Ok(()), json!(1)));
     }

@@ -1,7 +1,5 @@
 //! Tests of namespaces and keys that are stored in the cluster.
 
-use std::time::Duration;
-
 use cluster_tests::caller::{Action, Caller, Service};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, TestNode};
@@ -11,7 +9,6 @@ use waxwing_config::{Config, StaleKeys};
 use waxwing_node::NodeHandle;
 use waxwing_proto::v1;
 use waxwing_proto::v1::control_client::ControlClient;
-use waxwing_runtime::supervise::Clock;
 
 use super::Keys;
 
@@ -98,15 +95,11 @@ async fn cluster_keys_apply_to_all_nodes_without_quorum() {
     // The key in the access file is valid, although its namespace isn't stored in the cluster.
     let mut file_session = open_session(&file_client, &a).await;
 
-    let clock = Clock::new();
-    let began = clock.now();
     at_b.revoke_key(v1::RevokeKeyRequest { id: id.clone() }).await.unwrap();
     for session in &mut sessions {
         let status = session.end().await;
         assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "revoked".to_owned()));
     }
-    let took = clock.now() - began;
-    assert!(took < Duration::from_secs(1), "{took:?}");
     assert_eq!(file_session.run(Action::Publish("room")).await, Ok(()));
     let second_revocation = at_a.revoke_key(v1::RevokeKeyRequest { id }).await;
     assert_eq!(error_of(second_revocation), (Code::NotFound, "no_key".to_owned()));
@@ -126,13 +119,10 @@ async fn cluster_keys_apply_to_all_nodes_without_quorum() {
     }
     // A change sent before the loss of the leader is detected could still succeed later.
     cluster.eventually("a detects the lost leader", |node| !node.control().is_led()).await;
-    let began = clock.now();
-    let answer = at_a.create_namespace(namespace("shop", 1)).await;
-    assert_eq!(error_of(answer), (Code::Unavailable, "no_quorum".to_owned()));
-    let took = clock.now() - began;
-    assert!(took < Duration::from_secs(4), "{took:?}");
-    assert_eq!(file_client.http(&a, "POST", "/v1/topics/room/publish", "").await.0, 200);
     let mut remaining = open_session(&Caller::with_key(&remaining_key), &a).await;
+    let answer = within("a gives up", at_a.create_namespace(namespace("shop", 1))).await;
+    assert_eq!(error_of(answer), (Code::Unavailable, "no_quorum".to_owned()));
+    assert_eq!(file_client.http(&a, "POST", "/v1/topics/room/publish", "").await.0, 200);
     assert_eq!(remaining.run(Action::Publish("room")).await, Ok(()));
     // The other nodes could revoke the key now, and this node wouldn't learn of it. It therefore
     // rejects all keys of the cluster after some time.

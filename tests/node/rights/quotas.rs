@@ -129,7 +129,9 @@ async fn lingering_sessions_count_against_quota() {
     keys.entries.push("[[namespace]]\nname = \"*\"\nsessions = 2\n".to_owned());
     let (acme, shop) =
         (Caller::with_key(&keys.add("acme", ALL)), Caller::with_key(&keys.add("shop", ALL)));
-    let node = TestNode::ready(keys.config("a")).await;
+    let mut config = keys.config("a");
+    config.limits.linger = std::time::Duration::from_secs(600);
+    let node = TestNode::ready(config).await;
     let open_new = async |client: &Caller| Session::open(client, &node, v1::Hello::default()).await;
     let rejected = Err("namespace_sessions".to_owned());
     let first = open_new(&acme).await.unwrap();

@@ -5,7 +5,7 @@ use std::future::poll_fn;
 
 use bytes::Bytes;
 use cluster_tests::in_process::TestNode;
-use cluster_tests::wait::within;
+use cluster_tests::wait::{TIMEOUT, within};
 use waxwing_broker::{
     Attachment, AuthContext, Authenticator, BrokerError, ConnectRequest, DisconnectReason,
     EventEncoder, GoAway, Welcome,
@@ -18,6 +18,7 @@ use waxwing_rights::{Right, development};
 
 use super::ALL;
 use super::tokens::{self, now_s, with_claims};
+use crate::time::skip;
 
 /// A protocol without events.
 struct NoEvents;
@@ -61,10 +62,10 @@ async fn end_of(attachment: &Attachment) -> DisconnectReason {
     within("the attachment ends", poll_fn(|cx| receiver.poll_ended(cx))).await
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn client_with_renewed_token_stays_connected() {
     let node = TestNode::ready(tokens::keys().config("a")).await;
-    let short = authenticate(&node, &with_claims(|it| it.exp = now_s() + 2));
+    let short = authenticate(&node, &with_claims(|it| it.exp = now_s() + TIMEOUT.as_secs()));
     let mut renewed = attach(&node, short.clone()).await;
     let expired = attach(&node, short).await;
     assert_eq!(subscribe(&renewed, "room:1"), Ok(true));
@@ -72,6 +73,7 @@ async fn client_with_renewed_token_stays_connected() {
     assert_eq!(subscribe(&renewed, "lobby"), Err(BrokerError::Forbidden(Right::Subscribe)));
     assert_eq!(renewed.renew_auth(next), Ok(()));
     assert_eq!(subscribe(&renewed, "lobby"), Ok(true));
+    skip(TIMEOUT).await;
     assert_eq!(end_of(&expired).await, DisconnectReason::Expired);
     assert!(!renewed.closed().is_cancelled());
 }
@@ -116,12 +118,13 @@ async fn only_revocation_of_renewed_credential_ends_client() {
     assert_eq!(end_of(&client).await, DisconnectReason::Revoked);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn development_token_expires_on_node_without_keys() {
     let node = TestNode::ready(Config::for_test("a")).await;
     let authenticator = Authenticator::new(Some(development::policy().into()), node.clock());
-    let token = development::token("ann", now_s() + 2);
+    let token = development::token("ann", now_s() + TIMEOUT.as_secs());
     let auth = authenticator.authenticate("web", Some(token.as_bytes()), None).unwrap();
     let client = attach(&node, auth).await;
+    skip(TIMEOUT).await;
     assert_eq!(end_of(&client).await, DisconnectReason::Expired);
 }

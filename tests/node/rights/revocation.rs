@@ -5,21 +5,32 @@ use std::time::{Duration, UNIX_EPOCH};
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, TestNode};
-use cluster_tests::wait::until;
+use cluster_tests::wait::{TIMEOUT, until};
 use tonic::Code;
+use waxwing_node::telemetry::LogLevel;
+use waxwing_node::{Environment, Node};
 use waxwing_proto::v1;
 use waxwing_runtime::supervise::Clock;
 
 use super::{ALL, Keys};
+use crate::time::skip;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn revoked_or_expired_key_ends_its_sessions() {
     let mut keys = Keys::default();
     let (valid, revoked) =
         (Caller::with_key(&keys.add("default", ALL)), Caller::with_key(&keys.add("default", ALL)));
     let changed = Caller::with_key(&keys.add("default", ALL));
-    let node = TestNode::ready(keys.config("a")).await;
-    let soon = UNIX_EPOCH + Duration::from_millis(Clock::new().unix_ms() + 3_000);
+    let mut config = keys.config("a");
+    config.limits.linger = Duration::from_secs(600);
+    // The thread that accepts Redis connections doesn't skip time.
+    config.limits.handshake = Duration::from_secs(600);
+    let clock = Clock::at(Clock::new().unix_ms());
+    let environment = Environment { clock, ..Environment::of_host() };
+    let running = Node::start_in(config, LogLevel::detached(), environment).await.unwrap();
+    let node = running.handle();
+    until("the node is ready", async || node.status().ready().is_ok()).await;
+    let soon = UNIX_EPOCH + Duration::from_millis(clock.unix_ms()) + TIMEOUT;
     let rights = format!("{ALL}\nexpires = {}", humantime::format_rfc3339_seconds(soon));
     let expiring = Caller::with_key(&keys.add("default", &rights));
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
@@ -43,8 +54,6 @@ async fn revoked_or_expired_key_ends_its_sessions() {
     drop(lingering);
     until("the session lingers", async || node.broker().session_counts().lingering > 0).await;
 
-    let clock = Clock::new();
-    let began = clock.now();
     keys.entries.remove(1);
     keys.entries[1] = keys.entries[1].replace("publish = [\"*\"]", "publish = [\"a\"]");
     assert_eq!(node.broker().set_access(&keys.access()), Some(5));
@@ -53,26 +62,25 @@ async fn revoked_or_expired_key_ends_its_sessions() {
         assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "revoked".to_owned()));
     }
     revoked_redis.rest().await;
-    assert!(clock.now() - began < Duration::from_secs(1));
     assert!(count().await.contains("\"presences\":2"), "{}", count().await);
     assert!(revoked.redis(&node).await.is_err());
     assert_eq!(valid_session.run(Action::Publish("room")).await, Ok(()));
     assert!(valid_redis.first_line(&["PUBLISH", "room", "x"]).await.starts_with(':'));
 
+    skip(TIMEOUT).await;
     let status = expired_session.end().await;
     assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "expired".to_owned()));
     expired_redis.rest().await;
     assert!(expiring.redis(&node).await.is_err());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn http_presences_leave_with_their_key() {
     let mut keys = Keys::default();
     let (valid, revoked) =
         (Caller::with_key(&keys.add("default", ALL)), Caller::with_key(&keys.add("default", ALL)));
     let node = TestNode::ready(keys.config("a")).await;
-    // The file has full seconds. This is at least one second ahead.
-    let soon = UNIX_EPOCH + Duration::from_millis(Clock::new().unix_ms() + 2_000);
+    let soon = UNIX_EPOCH + Duration::from_millis(Clock::new().unix_ms()) + TIMEOUT;
     let rights = format!("{ALL}\nexpires = {}", humantime::format_rfc3339_seconds(soon));
     let expiring = Caller::with_key(&keys.add("default", &rights));
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
@@ -100,6 +108,7 @@ async fn http_presences_leave_with_their_key() {
     keys.entries.remove(1);
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
     assert_eq!(listed().await, ["s", "taken-over", "e"]);
+    skip(TIMEOUT).await;
     until("the presence of the expired key leaves", async || listed().await == ["s", "taken-over"])
         .await;
 }

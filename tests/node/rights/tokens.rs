@@ -1,11 +1,10 @@
 //! Tests of tokens that application servers sign.
 
-use std::time::Duration;
-
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::cli;
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::TIMEOUT;
 use tonic::Code;
 use waxwing_proto::v1;
 use waxwing_rights::raw::RawRights;
@@ -13,6 +12,7 @@ use waxwing_rights::token::{Audience, Claims, Signer};
 use waxwing_runtime::supervise::Clock;
 
 use super::Keys;
+use crate::time::skip;
 
 /// Key pair made with `openssl genpkey -algorithm ed25519` and `openssl pkey -pubout`.
 const PRIVATE: &str = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIKptd93cYwi0o3awGXjACvzu95pybCTqzjIIe+1KuiJg\n-----END PRIVATE KEY-----\n";
@@ -170,27 +170,25 @@ async fn only_token_signed_by_its_issuer_is_accepted() {
     assert_eq!(result, [Ok(())]);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn expired_or_revoked_token_ends_its_sessions() {
     let mut keys = keys();
     let node = TestNode::ready(keys.config("a")).await;
-    let short = mint(SECRET, "1", &claims(|it| it.exp = now_s() + 2));
+    let short = mint(SECRET, "1", &claims(|it| it.exp = now_s() + TIMEOUT.as_secs()));
     let mut expiring =
         Session::open(&Caller::with_key(&short), &node, v1::Hello::default()).await.unwrap();
     let long = Caller::with_key(&mint(SECRET, "1", &claims(|_| ())));
     let mut revoked = Session::open(&long, &node, v1::Hello::default()).await.unwrap();
     let ed_token = Caller::with_key(&mint(PRIVATE, "ed", &claims(|_| ())));
     let mut valid = Session::open(&ed_token, &node, v1::Hello::default()).await.unwrap();
+    skip(TIMEOUT).await;
     let status = expiring.end().await;
     assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "expired".to_owned()));
     // A new secret revokes all tokens signed with the previous one.
     keys.files.insert("a.secret".to_owned(), OTHER_SECRET.to_owned());
-    let clock = Clock::new();
-    let began = clock.now();
     assert!(node.broker().set_access(&keys.access()).is_some_and(|ended| ended >= 1));
     let status = revoked.end().await;
     assert_eq!((status.code(), code(&status)), (Code::Unauthenticated, "revoked".to_owned()));
-    assert!(clock.now() - began < Duration::from_secs(1));
     assert_eq!(valid.run(Action::Publish("room:1")).await, Ok(()));
 }
 

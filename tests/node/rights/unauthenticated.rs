@@ -85,7 +85,8 @@ async fn unauthenticated_connections_are_closed_after_timeout() {
         within("the connection is closed", async { tokio::join!(writing, reading) }).await.1.ok();
     }
     assert!(clock.now() - began < Duration::from_secs(10));
-    // A client with a key can send a large first request.
+    // A client with a key can send a large first request. It needs the default time for that.
+    let node = TestNode::ready(keys.config("a")).await;
     let mut pubsub = v1::pub_sub_client::PubSubClient::new(client.service(&node).await);
     let payload = vec![b'x'; 1 << 20];
     let publish =

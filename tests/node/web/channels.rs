@@ -13,6 +13,7 @@ use waxwing_node::NodeHandle;
 
 use super::{config, start, token};
 use crate::rights::Keys;
+use crate::time::skip;
 
 /// A page keeps such a secret, and sends it with each connection.
 pub(super) const TAB: &str = "&tab=0123456789abcdef";
@@ -100,9 +101,10 @@ async fn repeated_token_is_no_event() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn reloaded_page_keeps_presence_in_same_room() {
-    let node = start(|config| config.limits.linger = Duration::from_secs(2)).await;
+    let linger = Duration::from_secs(20);
+    let node = start(|config| config.limits.linger = linger).await;
     let mut watcher = watcher(&node).await;
     let query = format!("{}{TAB}", token("ann"));
     let mut page = Browser::connect(&node, &query).await;
@@ -122,6 +124,7 @@ async fn reloaded_page_keeps_presence_in_same_room() {
     drop(page);
     let mut page = Browser::connect(&node, &query).await;
     page.join("other room").await;
+    skip(linger).await;
     let (joined, left) = change(&mut watcher, "ann").await;
     assert_eq!((joined, &left["phx_ref"]), (Value::Null, &changed["phx_ref"]));
 }

@@ -5,13 +5,14 @@ use std::time::Duration;
 use cluster_tests::http::closed_after;
 use cluster_tests::in_process::Cluster;
 use cluster_tests::sse::EventSource;
-use cluster_tests::wait::{until, within};
+use cluster_tests::wait::{TIMEOUT, until, within};
 use futures_util::future::join_all;
 use waxwing_node::NodeHandle;
 use waxwing_rights::development;
 
 use super::{backend, config, publish, request, start, token};
 use crate::rights::tokens::now_s;
+use crate::time::skip;
 
 const ACCEPT: &str = "accept: text/event-stream\r\n";
 
@@ -92,15 +93,20 @@ async fn address_has_a_limited_number_of_streams() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn last_event_says_why_a_stream_ends() {
-    let mut cluster = Cluster::of(["a", "b"].map(config)).await;
-    let node = cluster.node("a");
-    let short = format!("token={}", development::token("bob", now_s() + 2));
+    let node = start(|_| ()).await;
+    let short = format!("token={}", development::token("bob", now_s() + TIMEOUT.as_secs()));
     let mut expiring = open_stream(&node, &format!("topic=a&{short}")).await;
     let mut source = open_stream(&node, &format!("topic=a&{}", token("ann"))).await;
+    skip(TIMEOUT).await;
     assert_eq!(ended(&mut expiring, "token_expired").await, "token_expired");
+    publish(&backend(&node).await, "a", "", &[b"open"]).await;
+    assert_eq!(source.next().await, Some(("message".to_owned(), "open".to_owned())));
 
+    let mut cluster = Cluster::of(["a", "b"].map(config)).await;
+    let node = cluster.node("a");
+    let mut source = open_stream(&node, &format!("topic=a&{}", token("ann"))).await;
     let _draining = cluster.take("a");
     let drain = within("the node drains", node.drain(Duration::from_secs(3)));
     let ((), reason) = tokio::join!(drain, ended(&mut source, "close"));

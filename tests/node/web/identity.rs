@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use cluster_tests::browser::Browser;
+use cluster_tests::wait::TIMEOUT;
 use serde_json::{Value, json};
 use waxwing_runtime::supervise::Clock;
 
 use super::start;
 use crate::rights::Keys;
 use crate::rights::tokens::{self, now_s, with_claims};
+use crate::time::skip;
 
 /// Joins a topic with this payload, and returns the payload of the reply.
 async fn join(browser: &mut Browser, reference: &str, payload: Value) -> Value {
@@ -52,18 +54,23 @@ async fn page_with_foreign_key_joins_with_its_token() {
     assert_eq!(join(&mut browser, "2", wishes).await["status"], "ok");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn page_joins_again_with_a_new_token() {
-    let node = start(|config| config.security.access = Some(tokens::keys().access())).await;
+    let node = start(|config| {
+        config.security.access = Some(tokens::keys().access());
+        config.limits.handshake = 10 * TIMEOUT;
+    })
+    .await;
     let until = |exp| with_claims(|it| it.exp = exp);
     let old = until(now_s() - 1);
     let mut late = Browser::connect(&node, &format!("token={old}")).await;
     let reply = join(&mut late, "1", json!({})).await;
     assert_eq!(reply["response"]["reason"], "token_expired", "{reply}");
 
-    let short = until(now_s() + 3);
+    let short = until(now_s() + TIMEOUT.as_secs());
     let mut browser = Browser::connect(&node, &format!("token={short}")).await;
     browser.join("room:1").await;
+    skip(TIMEOUT).await;
     let lost = browser.json().await;
     assert_eq!((&lost[3], &lost[4]["reason"]), (&json!("phx_error"), &json!("token_expired")));
     for browser in [&mut late, &mut browser] {

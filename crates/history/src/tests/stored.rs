@@ -91,6 +91,7 @@ async fn message_is_stored_when_the_store_recovers() {
     for health in [Health::Failing, Health::Hanging] {
         let disk = Arc::new(Disk::default());
         let node = Node::restore(1, &disk).await;
+        tokio::time::pause();
         assert!(node.is_stored(node.publish().await).await);
         disk.health.send_replace(health);
         let number = node.publish().await;
@@ -102,6 +103,7 @@ async fn message_is_stored_when_the_store_recovers() {
             }
         };
         tokio::time::timeout(PATIENCE, stored).await.expect("the writer continues");
+        tokio::time::resume();
         drop(node);
         assert_eq!(Node::restore(2, &disk).await.read_all().await, (2, None), "{health:?}");
     }
@@ -110,6 +112,7 @@ async fn message_is_stored_when_the_store_recovers() {
 #[tokio::test]
 async fn node_with_peer_answers_stored_only_with_copy() {
     let node = Node::restore(1, &Arc::default()).await;
+    tokio::time::pause();
     let acks = &node.service.registry.history().acks;
     acks.set(SecondCopy::Incomplete);
     let number = node.publish().await;
@@ -139,11 +142,13 @@ async fn stored_waits_for_the_next_keeper() {
 async fn listed_start_without_log_is_a_loss() {
     let disk = Arc::new(Disk::default());
     let node = Node::restore(1, &disk).await;
+    tokio::time::pause();
     assert!(node.is_stored(node.publish().await).await);
     let counting = CountingCopy { generation: 2, keeper: "c".into(), node: origin().name.clone() };
     node.service
         .answer_call(&NodeName::parse("b").unwrap(), Call::Counts { start: start(), counting });
     node.service.store_roster().await;
+    tokio::time::resume();
     drop(node);
     let node = Node::restore(2, &disk).await;
     assert_eq!(node.read_all().await, (1, Some(Loss::UnknownStart)));
@@ -168,6 +173,7 @@ async fn closed_copy_of_running_start_is_not_stored() {
         copies.append(start, &origin().name, Sender::Holder, part, &rules).unwrap();
         copies.set_ended(&[running, ended].into(), Time::ZERO, || 1);
     }
+    tokio::time::pause();
     assert!(service.storing.flush().await);
     let is_stored = |start| disk.rows.lock().contains_key(&key(Section::Headers, start, 0));
     assert_eq!([running, ended].map(is_stored), [false, true]);

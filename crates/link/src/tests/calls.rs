@@ -14,11 +14,13 @@ use hyper::server::conn::http2;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use waxwing_base::types::{Incarnation, NodeName};
 use waxwing_config::Secret;
 
-use super::nodes::{Node, PATIENCE, Plan, eventually, member, name, start};
+use super::nodes::{
+    LONG_SILENCE, Node, PATIENCE, Plan, SHORT_SILENCE, eventually, member, name, start,
+};
 use super::proxy::Proxy;
 use crate::codec;
 use crate::deframer::Deframer;
@@ -26,8 +28,11 @@ use crate::frame::{Challenge, Frame, NONCE_LEN, PROOF_LEN, RefusalCode};
 use crate::{CallError, CallHandler, Direction};
 
 /// Answers with the caller's name and the payload. A payload that starts with `wait` delays the
-/// answer.
-struct Echo;
+/// answer. The answer to `hold` waits for the call `release`.
+#[derive(Default)]
+struct Echo {
+    released: Notify,
+}
 
 impl CallHandler for Echo {
     fn answer(
@@ -39,6 +44,10 @@ impl CallHandler for Echo {
         Box::pin(async move {
             if payload.starts_with(b"wait") {
                 tokio::time::sleep(Duration::from_millis(300)).await;
+            } else if payload == "hold" {
+                self.released.notified().await;
+            } else if payload == "release" {
+                self.released.notify_one();
             }
             [format!("{from}@{incarnation}:").as_bytes(), &payload].concat().into()
         })
@@ -62,7 +71,7 @@ async fn call(from: &Node, to: &str, payload: &[u8]) -> Result<Bytes, CallError>
 async fn answering<const N: usize>(plans: [Plan; N]) -> [Node; N] {
     let nodes = start(plans).await;
     for node in &nodes {
-        node.links.answer_calls(Arc::new(Echo));
+        node.links.answer_calls(Arc::new(Echo::default()));
     }
     nodes
 }
@@ -75,14 +84,16 @@ async fn slow_call_does_not_delay_others() {
     let large = vec![7; 5 << 20];
     assert!(call(&a, "b", &large).await.unwrap().ends_with(&large));
     {
-        let slow = call(&a, "b", b"wait");
+        let slow = call(&a, "b", b"hold");
         let quick = call(&a, "b", b"quick");
         tokio::pin!(slow);
         tokio::select! {
+            biased;
             _ = &mut slow => panic!("the slow call ended first"),
             answer = quick => assert_eq!(answer.unwrap(), "a@1:quick"),
         }
-        assert_eq!(slow.await.unwrap(), "a@1:wait");
+        call(&a, "b", b"release").await.unwrap();
+        assert_eq!(slow.await.unwrap(), "a@1:hold");
     }
     let many = (0..100).map(|n| {
         let a = &a;
@@ -238,11 +249,13 @@ async fn call_before_handshake_is_unauthenticated() {
 }
 
 /// Returns two nodes. The first one reaches the second one through a proxy.
-async fn behind_proxy(byte_time: Duration) -> (Node, Node, Proxy) {
-    let (a, b) = (Plan::new("a").start().await, Plan::new("b").start().await);
+async fn behind_proxy(byte_time: Duration, silence: Duration) -> (Node, Node, Proxy) {
+    let (mut a, mut b) = (Plan::new("a"), Plan::new("b"));
+    (a.config.limits.silence, b.config.limits.silence) = (silence, silence);
+    let (a, b) = (a.start().await, b.start().await);
     let proxy = Proxy::narrow(&b, &b.supervisor, byte_time).await;
     a.directory.dial_at("b", proxy.address);
-    b.links.answer_calls(Arc::new(Echo));
+    b.links.answer_calls(Arc::new(Echo::default()));
     b.meet(&a);
     a.meet(&b);
     eventually("both links", || a.connected(&b).then_some(())).await;
@@ -252,7 +265,7 @@ async fn behind_proxy(byte_time: Duration) -> (Node, Node, Proxy) {
 #[tokio::test]
 async fn large_frames_pass_a_narrow_path() {
     // A frame takes 3.6 s, and a connection may be silent for 2 s.
-    let (a, b, _proxy) = behind_proxy(Duration::from_micros(4)).await;
+    let (a, b, _proxy) = behind_proxy(Duration::from_micros(4), SHORT_SILENCE).await;
     let large = Bytes::from(vec![7; 900_000]);
     eventually("a link", || a.recorder.source("b", Direction::Out)).await.content([large.clone()]);
     assert!(call(&a, "b", &large).await.unwrap().ends_with(&large));
@@ -262,7 +275,7 @@ async fn large_frames_pass_a_narrow_path() {
 
 #[tokio::test]
 async fn call_fails_when_no_bytes_move() {
-    let (a, _b, proxy) = behind_proxy(Duration::ZERO).await;
+    let (a, _b, proxy) = behind_proxy(Duration::ZERO, SHORT_SILENCE).await;
     call(&a, "b", b"first").await.unwrap();
     proxy.hold(true);
     assert!(matches!(call(&a, "b", b"second").await, Err(CallError::NoAnswer(_))));
@@ -270,7 +283,7 @@ async fn call_fails_when_no_bytes_move() {
 
 #[tokio::test]
 async fn third_restart_of_a_link_is_reported() {
-    let (a, _b, proxy) = behind_proxy(Duration::ZERO).await;
+    let (a, _b, proxy) = behind_proxy(Duration::ZERO, LONG_SILENCE).await;
     for restarts in 0..=3 {
         let is_new = |it: &crate::LinkReport| it.rtt.is_some() && it.reconnects == restarts;
         let report =
@@ -282,7 +295,7 @@ async fn third_restart_of_a_link_is_reported() {
 
 #[tokio::test]
 async fn abandoned_calls_keep_their_connection() {
-    let (a, b, proxy) = behind_proxy(Duration::ZERO).await;
+    let (a, b, proxy) = behind_proxy(Duration::ZERO, LONG_SILENCE).await;
     call(&a, "b", b"").await.unwrap();
     proxy.hold(true);
     for _ in 0..100 {

@@ -7,8 +7,11 @@ use bytes::Bytes;
 use waxwing_base::types::{ClusterName, Incarnation};
 use waxwing_config::Secret;
 use waxwing_membership::{LinkEvidence, Member, MemberState};
+use waxwing_runtime::supervise::Clock;
 
-use super::nodes::{Node, Plan, connected, eventually, mesh, name, start};
+use super::nodes::{
+    LONG_SILENCE, Node, Plan, SHORT_SILENCE, connected, eventually, mesh, name, start,
+};
 use super::proxy::Proxy;
 use super::recorder::Event;
 use crate::{Direction, LinkState, PeerDirectory};
@@ -110,6 +113,8 @@ async fn control_frames_precede_content() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pings_carry_digests_and_measure_the_round_trip() {
+    let clock = Clock::new();
+    let began = clock.now();
     let [a, b] = mesh(["a", "b"]).await;
     for (node, peer) in [(&a, "b"), (&b, "a")] {
         let digest = Event::Ping(format!("digest of {peer}").into());
@@ -119,7 +124,7 @@ async fn pings_carry_digests_and_measure_the_round_trip() {
             })
             .await;
             let rtt = eventually("a round trip", || node.report(peer, direction).rtt).await;
-            assert!(rtt < Duration::from_secs(2), "{rtt:?}");
+            assert!(rtt <= clock.now().since(began), "{rtt:?}");
         }
     }
     for node in [a, b] {
@@ -182,12 +187,11 @@ async fn state_follows_control_and_invalid_state_ends_link() {
     }
 }
 
-/// Starts a and b, with a proxy on the link from a to b. `silence` is b's timeout.
-async fn proxied(silence: Duration) -> (Node, Node, Proxy) {
-    let a = Plan::new("a").start().await;
-    let mut plan = Plan::new("b");
-    plan.config.limits.silence = silence;
-    let b = plan.start().await;
+/// Starts a and b, with a proxy on the link from a to b. `silences` are their timeouts.
+async fn proxied(silences: [Duration; 2]) -> (Node, Node, Proxy) {
+    let (mut a, mut b) = (Plan::new("a"), Plan::new("b"));
+    [a.config.limits.silence, b.config.limits.silence] = silences;
+    let (a, b) = (a.start().await, b.start().await);
     let proxy = Proxy::before(&b, &a.supervisor).await;
     a.directory.dial_at("b", proxy.address);
     a.meet(&b);
@@ -201,7 +205,7 @@ async fn proxied(silence: Duration) -> (Node, Node, Proxy) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cut_link_resumes_without_loss() {
     const ITEMS: u32 = 20_000;
-    let (a, b, proxy) = proxied(Duration::from_secs(2)).await;
+    let (a, b, proxy) = proxied([LONG_SILENCE; 2]).await;
     let again = Event::Up { had_epoch: true };
     for cuts in 1..=5 {
         let first = (u32::try_from(cuts).unwrap() - 1) * ITEMS;
@@ -244,7 +248,7 @@ async fn cut_link_resumes_without_loss() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_content_after_declared_loss_arrives() {
-    let (a, b, proxy) = proxied(Duration::from_secs(2)).await;
+    let (a, b, proxy) = proxied([LONG_SILENCE; 2]).await;
     a.recorder.source("b", OUT).unwrap().content(numbered(0..10));
     eventually("content", || (b.recorder.items("a").len() == 10).then_some(())).await;
     proxy.hold(true);
@@ -282,7 +286,7 @@ async fn only_content_after_declared_loss_arrives() {
 async fn new_link_starts_after_the_old_reader_ended() {
     // The connection to b is stalled. Node a gives up and dials b directly, while b keeps the old
     // link.
-    let (a, b, proxy) = proxied(Duration::from_secs(600)).await;
+    let (a, b, proxy) = proxied([SHORT_SILENCE, LONG_SILENCE]).await;
     a.directory.dial_at("b", b.address);
     proxy.hold(true);
     eventually("a is connected directly", || {
@@ -339,7 +343,7 @@ async fn stalled_link_is_bounded_and_delays_no_other() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silent_link_ends_and_comes_back() {
-    let (a, b, proxy) = proxied(Duration::from_secs(2)).await;
+    let (a, b, proxy) = proxied([SHORT_SILENCE; 2]).await;
     proxy.hold(true);
     eventually("both ends report a problem", || {
         let silent = |node: &Node, peer, direction| {
@@ -479,7 +483,7 @@ async fn removed_member_has_no_link() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leaving_member_is_not_dialed_again() {
-    let (a, b, proxy) = proxied(Duration::from_secs(2)).await;
+    let (a, b, proxy) = proxied([LONG_SILENCE; 2]).await;
     a.directory.set(Member { state: MemberState::Leaving, ..a.directory.member("b") });
     a.recorder.source("b", OUT).unwrap().content(numbered(0..10));
     eventually("content arrives", || (b.recorder.items("a").len() == 10).then_some(())).await;

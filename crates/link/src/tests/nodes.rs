@@ -24,6 +24,10 @@ use crate::{
 };
 
 pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+/// The usual limit for silence, which a busy machine does not reach.
+pub(super) const LONG_SILENCE: Duration = Duration::from_secs(3_600);
+/// The limit in tests that wait for it.
+pub(super) const SHORT_SILENCE: Duration = Duration::from_secs(2);
 
 pub(super) fn name(text: &str) -> NodeName {
     NodeName::parse(text).unwrap()
@@ -116,7 +120,7 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn new(node: &str) -> Self {
         let limits = LinkLimits {
-            silence: Duration::from_secs(2),
+            silence: LONG_SILENCE,
             ping_every: Duration::from_millis(100),
             backoff_most: Duration::from_millis(200),
             ..LinkLimits::default()

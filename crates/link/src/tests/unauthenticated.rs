@@ -101,19 +101,19 @@ async fn junk_does_not_disturb_links() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silent_and_flooding_callers_are_disconnected() {
-    let mut plan = Plan::new("b");
+    let mut plan = Plan::new("a");
     plan.config.limits.handshake = Duration::from_millis(300);
-    let [a, b] = start([Plan::new("a"), plan]).await;
+    let [a, b] = start([plan, Plan::new("b")]).await;
     let nodes = [a, b];
     connected(&nodes).await;
-    let [_, b] = &nodes;
-    raw(b, b"").await;
-    raw(b, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
+    let [a, b] = &nodes;
+    raw(a, b"").await;
+    raw(a, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
     // A stream of settings frames, each of them valid.
     let mut settings = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     settings.extend(b"\0\0\0\x04\0\0\0\0\0".repeat(10_000));
-    raw(b, &settings).await;
-    // A valid hello, and then nothing.
+    raw(a, &settings).await;
+    // A valid hello, and then nothing. Node b has the usual time to answer it.
     let (frames, _) = call(b, OPEN_PATH, codec::encode(hello("a")).to_vec()).await;
     assert!(matches!(&frames[..], [Frame::Challenge(_)]), "{frames:?}");
     assert!(nodes[0].connected(b) && b.connected(&nodes[0]));

@@ -17,6 +17,8 @@ const BODY: &[u8] = br#"{"id":"a"}"#;
 const OK: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
 /// Instead of an answer, the server closes the connection without reading a request.
 const END: &str = "end";
+/// The timeout of a request, which is long enough for a busy machine.
+const PATIENCE: Duration = Duration::from_secs(20);
 
 fn handler(url: &str) -> Arc<Handler> {
     let raw = RawHandler {
@@ -29,7 +31,7 @@ fn handler(url: &str) -> Arc<Handler> {
 }
 
 async fn send(transport: &HttpTransport, handler: &Arc<Handler>) -> Result<Bytes, RequestError> {
-    transport.send(request(handler)).await
+    transport.send(Request { timeout: PATIENCE, ..request(handler) }).await
 }
 
 fn request(handler: &Arc<Handler>) -> Request {
@@ -216,8 +218,20 @@ async fn busy_connection_is_replaced_after_some_time() {
 #[tokio::test]
 async fn request_fails_without_answer_or_connection() {
     let begun = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n{";
-    let (results, _) = exchange(&HttpTransport::default(), &[&[begun]], 1, |_| ()).await;
-    assert_eq!(results, [Err(RequestError::TimedOut(Duration::from_secs(1)))]);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let silent = handler(&format!("http://{}/", listener.local_addr().unwrap()));
+    assert_eq!(request(&silent).timeout, Duration::from_secs(1));
+    let server = async {
+        let mut socket = listener.accept().await.unwrap().0;
+        read(&mut socket).await;
+        socket.write_all(begun.as_bytes()).await.unwrap();
+        tokio::time::pause();
+        socket
+    };
+    let transport = HttpTransport::default();
+    let (_socket, result) = tokio::join!(server, send(&transport, &silent));
+    assert_eq!(result, Err(RequestError::TimedOut(PATIENCE)));
+    tokio::time::resume();
 
     // This socket does not listen, and no other program can use its port.
     let socket = TcpSocket::new_v4().unwrap();
