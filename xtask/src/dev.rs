@@ -3,7 +3,8 @@
 use std::io::Result;
 use std::process::Stdio;
 
-use crate::shell::{Run as _, command, program};
+use crate::shell::{Run as _, program};
+use crate::suite;
 use crate::workspace::target;
 
 pub(crate) const HELP: &str = "\
@@ -18,6 +19,6 @@ The program is not optimized. `cargo xtask test` reuses this build.
 
 pub(crate) fn dev(arguments: &[&str]) -> Result<()> {
     // With `--workspace`, the dependencies get the features that they have in the tests.
-    command("cargo build --locked --workspace --bin waxwing").run()?;
+    suite::build("cargo build --workspace --bin waxwing").run()?;
     program(target("debug/waxwing")).arg("dev").args(arguments).stdin(Stdio::inherit()).replace()
 }

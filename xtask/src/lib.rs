@@ -12,6 +12,7 @@ mod package;
 mod release;
 mod runs;
 mod shell;
+mod suite;
 #[cfg(test)]
 mod tests;
 mod workspace;
@@ -29,7 +30,7 @@ Usage: cargo xtask COMMAND [ARGUMENTS]
 
 Commands:
   dev      Build the program quickly, and start three nodes with the demo
-  test     Run all tests, or those of one crate
+  test     Run the tests of all crates, or those of one crate
   check    Check format, lints and unit tests of the crates that you have changed
   ci       Run the checks of a change, or all checks
   sim      Simulate clusters with faults
@@ -73,8 +74,8 @@ fn run(arguments: &[&str]) -> Result<()> {
     };
     let (help, command): (String, Task) = match name {
         "dev" => (dev::HELP.into(), dev::dev),
-        "test" => (check::TEST_HELP.into(), check::test),
-        "check" => (check::CHECK_HELP.into(), check::check),
+        "test" => (suite::HELP.into(), suite::test),
+        "check" => (check::HELP.into(), check::check),
         "ci" => (ci::help(), ci::ci),
         "sim" => (runs::SIM_HELP.into(), runs::sim),
         "soak" => (runs::SOAK_HELP.into(), runs::soak),

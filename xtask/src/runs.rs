@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use crate::shell::{Run as _, command, path_with, program, python, usage};
 use crate::workspace::{root, target};
-use crate::{apt, check};
+use crate::{apt, suite};
 
 pub(crate) const SIM_HELP: &str = "\
 Simulates clusters. Complete nodes run in one thread, with a simulated network and time.
@@ -168,7 +168,7 @@ pub(crate) fn soak(arguments: &[&str]) -> Result<()> {
             python().arg("scripts/checks/control_kills.py").arg(build.node()?).args(rest).replace()
         }
         [name @ ("jobs" | "state" | "changes"), minutes, seed, rest @ ..] => {
-            apt::install(&[check::POSTGRESQL])?;
+            apt::install(&[suite::POSTGRESQL])?;
             let script = match *name {
                 "jobs" => "scripts/checks/database_faults.py",
                 "state" => "scripts/checks/state_faults.py",

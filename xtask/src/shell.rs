@@ -1,9 +1,10 @@
 //! Runs other programs. A program that fails becomes an error that names its command.
 
 use std::ffi::{OsStr, OsString};
-use std::io::{Error, ErrorKind, Result};
+use std::io::{self, Error, ErrorKind, Read as _, Result, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
 use std::{env, fmt};
 
 /// The exit code of a script that could check nothing, as in Automake.
@@ -81,9 +82,16 @@ pub(crate) fn path_with(folder: impl Into<OsString>) -> OsString {
     folders
 }
 
+/// Formats a time as in `12:05`.
+pub(crate) fn minutes(time: Duration) -> String {
+    format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60)
+}
+
 pub(crate) trait Run {
     /// Prints the command and runs it.
     fn run(&mut self) -> Result<()>;
+    /// Like `run`, but prints all output in one piece, so that it doesn't mix with other output.
+    fn run_with_output_at_end(&mut self) -> Result<()>;
     /// Runs the command and returns its output.
     fn read(&mut self) -> Result<String>;
     /// Runs the command without any output.
@@ -97,6 +105,18 @@ impl Run for Command {
         eprintln!("$ {}", text(self));
         let status = self.status().map_err(|error| cannot_run(self, &error))?;
         result_of(status, || failed(self))
+    }
+
+    fn run_with_output_at_end(&mut self) -> Result<()> {
+        let (mut reader, writer) = io::pipe()?;
+        let child = self.stdout(writer.try_clone()?).stderr(writer).spawn();
+        // The pipe ends only when the command has dropped its ends too.
+        self.stdout(Stdio::null()).stderr(Stdio::null());
+        let mut child = child.map_err(|error| cannot_run(self, &error))?;
+        let mut output = format!("$ {}\n", text(self)).into_bytes();
+        reader.read_to_end(&mut output)?;
+        io::stdout().write_all(&output)?;
+        result_of(child.wait()?, || failed(self))
     }
 
     fn read(&mut self) -> Result<String> {

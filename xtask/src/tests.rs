@@ -10,13 +10,13 @@ use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 use std::{env, fs, process};
 
-use crate::check::selects_targets;
 use crate::ci::report::{Verdict, failure};
 use crate::ci::run_in_group;
 use crate::ci::schedule::{LANES, NodeClient, schedule};
 use crate::ci::steps::{STEPS, step};
 use crate::package::newest_glibc;
 use crate::shell::{Run as _, command};
+use crate::suite::selects_targets;
 use crate::workspace::{self, Package, names_in, root};
 
 /// Returns the files with one of these extensions in a folder and below it.
@@ -90,6 +90,21 @@ fn only_options_of_cargo_select_targets() {
         (&["--test=database"], true),
     ] {
         assert_eq!(selects_targets(arguments), wanted, "{arguments:?}");
+    }
+}
+
+#[test]
+fn only_targets_with_tests_are_listed() {
+    let targets = workspace::test_targets().unwrap();
+    for (option, is_wanted) in [
+        ("--test=node", true),
+        ("--test=cluster", true),
+        ("--test=seeds", true),
+        ("--example=load-generator", true),
+        ("--test=database", false),
+        ("--example=chat", false),
+    ] {
+        assert_eq!(targets.iter().any(|it| it == option), is_wanted, "{option}: {targets:?}");
     }
 }
 

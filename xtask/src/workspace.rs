@@ -59,6 +59,19 @@ pub(crate) fn packages() -> Result<Vec<Package>> {
     Ok(tree.lines().filter_map(package).collect())
 }
 
+/// Returns Cargo's options for the integration tests and the examples that have `test = true`.
+pub(crate) fn test_targets() -> Result<Vec<String>> {
+    let metadata = command("cargo metadata --format-version=1 --no-deps").read()?;
+    // A target is `{"kind":["test"],…,"name":"node",…,"test":true}`.
+    let option = |target: &str| {
+        let (kind, fields) = target.split_once('"')?;
+        let name = fields.split_once(r#""name":""#)?.1.split_once('"')?.0;
+        let has_tests = fields.split_once(r#""test":"#)?.1.starts_with("true");
+        (has_tests && ["test", "example"].contains(&kind)).then(|| format!("--{kind}={name}"))
+    };
+    Ok(metadata.split(r#"{"kind":[""#).skip(1).filter_map(option).collect())
+}
+
 /// Returns the packages to which these files belong.
 pub(crate) fn owners<'a>(packages: &'a [Package], files: &[&str]) -> Vec<&'a Package> {
     const OF_ALL: [&str; 4] = ["Cargo.toml", "Cargo.lock", "clippy.toml", "rustfmt.toml"];

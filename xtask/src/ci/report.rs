@@ -5,7 +5,7 @@
 use std::io::Result;
 use std::time::Duration;
 
-use crate::shell::is_not_run;
+use crate::shell::{is_not_run, minutes};
 
 /// Begins the last line of a log, with the step's seconds in user and in system mode.
 pub(super) const CPU_TIME: &str = "CPU seconds:";
@@ -77,15 +77,14 @@ pub(crate) fn failure(log: &str) -> Vec<&str> {
 /// Prints a row for each name, outcome and log of a step, the checks that have not run, and how
 /// steps have failed.
 pub(super) fn print(steps: &[(&str, Outcome, String)]) {
-    let time = |time: Duration| format!("{}:{:02}", time.as_secs() / 60, time.as_secs() % 60);
     println!("{:18} {:>6} {:>6} {:>6}  result", "step", "start", "time", "CPU");
     for (name, Outcome { verdict, start, end }, log) in steps {
-        let [start, took, cpu] = [*start, *end - *start, cpu_time(log)].map(time);
+        let [start, took, cpu] = [*start, *end - *start, cpu_time(log)].map(minutes);
         println!("{name:18} {start:>6} {took:>6} {cpu:>6}  {}", verdict.text());
     }
     let end = steps.iter().map(|(_, outcome, _)| outcome.end).max().unwrap_or_default();
     let cpu = steps.iter().map(|(_, _, log)| cpu_time(log)).sum();
-    println!("{:18} {:>13} {:>6}\n", "all", time(end), time(cpu));
+    println!("{:18} {:>13} {:>6}\n", "all", minutes(end), minutes(cpu));
     for (name, _, log) in steps {
         checks_not_run(log).for_each(|line| println!("{name}: {}", line.trim()));
     }

@@ -12,8 +12,8 @@ use super::released::Releases::{Latest, Older};
 use super::schedule::{LANES, NodeClient};
 use super::{CiStep, Priority, When, released};
 use crate::apt::{self, Need, optional, required};
-use crate::check;
 use crate::shell::{Run as _, command, not_run, path_with, program};
+use crate::suite;
 use crate::workspace::{root, target};
 
 pub(crate) const fn step(
@@ -113,7 +113,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .only_full()
         .needs(&["docs"])
         .idle(),
-    step("tests", "all tests of the workspace", tests).needs(&["build", "apt"]).lanes(LANES),
+    step("tests", "the tests of the README's command", tests).needs(&["build", "apt"]).lanes(LANES),
+    // With its low priority, this step could hold Cargo's lock for long while `tests` needs it.
+    step("seeds", "search for injected bugs, and repeat the seeds of earlier bugs", seeds)
+        .needs(&["tests"])
+        .last(),
     step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
         .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
         .needs(TOOLS)
@@ -281,13 +285,13 @@ const DEBIAN: &[Need] = &[
     required("python3 -c 'import ensurepip'", "python3 python3-venv"),
     required("command -v npm", "npm"),
     required("command -v curl", "curl"),
-    check::OPENSSL.required(),
+    suite::OPENSSL.required(),
     required("command -v zstd", "zstd"),
     required("command -v valgrind", "valgrind"),
     required("command -v haproxy", "haproxy"),
     required("command -v ps", "procps"),
-    check::POSTGRESQL.required(),
-    check::PGBOUNCER.required(),
+    suite::POSTGRESQL.required(),
+    suite::PGBOUNCER.required(),
     // For the Redis port: Redis for comparison, and clients.
     required("command -v redis-server && command -v redis-cli", "redis-server redis-tools"),
     optional("ruby -r action_cable -r redis -e ''", "ruby-actioncable ruby-redis"),
@@ -414,11 +418,19 @@ fn cached(name: &str, profile: &Path, build: impl FnOnce() -> Result<()>) -> Res
 }
 
 fn build() -> Result<()> {
-    cached("tests", &target("debug"), check::build_all)
+    let build = |targets: &[&str]| suite::build("cargo build --workspace").args(targets).run();
+    cached("tests", &target("debug"), || {
+        build(&["--bins", "--examples", "--tests"])?;
+        build(&[suite::DATABASE_TESTS])
+    })
 }
 
 fn tests() -> Result<()> {
     script("cargo xtask test").env("PATH", install_program("cargo-nextest")?).run()
+}
+
+fn seeds() -> Result<()> {
+    command("cargo test --locked --workspace --test=seeds").arg(suite::LONG_SIMULATIONS).run()
 }
 
 fn proto() -> Result<()> {
@@ -510,7 +522,7 @@ fn lints() -> Result<()> {
             .env("CARGO_TARGET_DIR", lint_target())
             .run()
     };
-    let both = || clippy("--all-targets").and(clippy(check::DATABASE_TESTS));
+    let both = || clippy("--all-targets").and(clippy(suite::DATABASE_TESTS));
     run("cargo fmt --all --check").and(cached("lints", &lint_target().join("debug"), both))
 }
 
