@@ -31,8 +31,8 @@ Runs the checks of a change side by side, with logs in target/ci/logs.
 Usage: cargo xtask ci                  the quick steps, and the slow steps that the change affects
        cargo xtask ci --full           all steps
        cargo xtask ci --plan           list the steps that the first form would run
-       cargo xtask ci STEP ...         these steps, after the steps that they need
-       cargo xtask ci --only STEP ...  only these steps
+       cargo xtask ci STEP ...         these steps, and the steps that they need
+       cargo xtask ci --only STEP ...  only these steps, one by one, with their output
 
 The change is the difference from the upstream main. If there is none, it is the commits of the last
 24 hours. xtask/src/ci/paths.rs lists the paths that the slow steps depend on. A slow step does not
@@ -135,6 +135,17 @@ impl Plan {
         plan
     }
 
+    /// Returns the plan for these steps and the steps that they need.
+    pub(crate) fn with_needs(mut names: Vec<&str>) -> Self {
+        for step in STEPS.iter().rev() {
+            if names.contains(&step.name) {
+                names.extend(step.needs);
+            }
+        }
+        let steps = STEPS.iter().filter(|step| names.contains(&step.name));
+        Self { steps: steps.copied().collect(), ..Self::default() }
+    }
+
     fn for_checkout() -> Result<Self> {
         let cache = Cache::open()?;
         let has_passed = |step: &CiStep| step.pass_record(&cache).is_some_and(|it| it.exists());
@@ -155,7 +166,7 @@ pub(crate) fn help() -> String {
 }
 
 pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
-    let (with_needs, mut names) = match arguments {
+    let (with_needs, names) = match arguments {
         [] => return run_plan(&Plan::for_checkout()?),
         ["--full"] => return run_plan(&Plan { steps: STEPS.to_vec(), ..Plan::default() }),
         ["--plan"] => {
@@ -169,10 +180,8 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     if let Some(name) = names.iter().find(|name| STEPS.iter().all(|step| step.name != **name)) {
         return Err(usage(format!("there is no step {name:?}")));
     }
-    for step in STEPS.iter().rev() {
-        if with_needs && names.contains(&step.name) {
-            names.extend(step.needs);
-        }
+    if with_needs {
+        return run_plan(&Plan::with_needs(names));
     }
     fs::create_dir_all(target("ci"))?;
     let mut result = Ok(());
@@ -200,7 +209,7 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     // A step has its own process group, in which sudo can't ask for a password. If this fails, the
     // step reports it.
     if command("id -u").read()? != "0" {
-        _ = ci(&["apt"]);
+        _ = ci(&["--only", "apt"]);
     }
     let records: BTreeMap<_, _> =
         steps.iter().map(|it| (it.name, it.pass_record(&cache))).collect();

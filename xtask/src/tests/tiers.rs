@@ -39,6 +39,13 @@ fn earlier_pass_skips_only_slow_steps() {
 }
 
 #[test]
+fn named_step_adds_the_steps_it_needs() {
+    let steps = Plan::with_needs(vec!["seeds"]).steps;
+    let names: Vec<_> = steps.iter().map(|it| it.name).collect();
+    assert_eq!(names, ["apt", "build", "tests", "seeds"]);
+}
+
+#[test]
 fn each_path_of_a_step_exists() {
     for step in STEPS {
         let When::Changed(own) = step.when else { continue };
