@@ -180,8 +180,9 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     if let Some(name) = names.iter().find(|name| STEPS.iter().all(|step| step.name != **name)) {
         return Err(usage(format!("there is no step {name:?}")));
     }
-    if with_needs {
-        return run_plan(&Plan::with_needs(names));
+    let plan = Plan::with_needs(names.clone());
+    if with_needs && plan.steps.len() > 1 {
+        return run_plan(&plan);
     }
     fs::create_dir_all(target("ci"))?;
     let mut result = Ok(());
@@ -208,7 +209,7 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     steps.iter().try_for_each(|step| fs::write(log(step), ""))?;
     // A step has its own process group, in which sudo can't ask for a password. If this fails, the
     // step reports it.
-    if command("id -u").read()? != "0" {
+    if steps.iter().any(|step| step.name == "apt") && command("id -u").read()? != "0" {
         _ = ci(&["--only", "apt"]);
     }
     let records: BTreeMap<_, _> =

@@ -21,11 +21,11 @@ Usage: cargo xtask test [CRATE] [FILTER] [OPTION ...]
   FILTER  only tests with this text in their names
   OPTION  an option of the test runner, such as --no-capture or --test node
 
-The runner is cargo-nextest if it is installed, and `cargo test` if not. With both, tests that wait
-run side by side. The command ends with the time of each phase.
+The runner is cargo-nextest if it is installed, and `cargo test` if not. In a run of all crates,
+tests that wait run beside tests that compute. The command ends with the time of each phase.
 
-The long simulations search for injected bugs, and repeat the seeds of earlier bugs. They run in CI,
-with the crate `simulation`, and with the filter `long_simulations`.
+The long simulations search for injected bugs, and repeat the seeds of earlier bugs. The command
+leaves them out if it has no arguments. CI runs them, and so does the filter `long_simulations`.
 
 The tests in tests/database start their own PostgreSQL and PgBouncer. They run with the crates
 `waxwing` and `database`. The command installs missing programs with apt, through sudo if need be.

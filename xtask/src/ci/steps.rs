@@ -113,8 +113,10 @@ pub(crate) const STEPS: &[CiStep] = &[
         .only_full()
         .needs(&["docs"])
         .idle(),
-    step("tests", "the tests of the README's command", tests).needs(&["build", "apt"]).lanes(LANES),
-    // With its low priority, this step could hold Cargo's lock for long while `tests` needs it.
+    step("tests", "all tests but the long simulations", tests)
+        .needs(&["build", "apt"])
+        .lanes(LANES),
+    // Waits for `tests`, because with its low priority it could hold Cargo's lock for a long time.
     step("seeds", "search for injected bugs, and repeat the seeds of earlier bugs", seeds)
         .needs(&["tests"])
         .last(),
