@@ -159,6 +159,9 @@ def check(program: Path, folder: Path, seed: int, minutes: float, ports: int) ->
     with ExitStack() as stack:
         trial, dice = Trial(stack, program, folder, ports), random.Random(seed)
         trial.start("mail")
+        # Mails gather while the workers start. If all ran beside the job that blocks its process,
+        # they would hold every place of their queue.
+        trial.finish()
         began = time.time()
         # A deadly neighbour would excuse a second run.
         trial.start("compute")
