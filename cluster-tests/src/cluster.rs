@@ -255,7 +255,7 @@ impl Cluster {
         Metrics(self.get(i, "/metrics").await)
     }
 
-    /// Returns the body of a page of node `i`. Unlike `http::get`, this has the ordinary wait.
+    /// Returns the body of a page of node `i`. Unlike `http::get`, it waits as long as a test does.
     async fn get(&self, i: usize, path: &str) -> String {
         let (line, what) = (format!("GET {path}"), format!("{path} of node {i}"));
         let request = http::request(self.nodes[i].ports.http, &line, "", "");

@@ -1,4 +1,4 @@
-//! A few simulations for every test run. `cargo xtask sim` runs many.
+//! A few simulations for every test run, and the long ones for CI. `cargo xtask sim` runs many.
 //!
 //! A simulation keeps one core busy for some seconds, so each seed has a test of its own.
 
