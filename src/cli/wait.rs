@@ -102,7 +102,7 @@ mod tests {
     use super::*;
     use crate::cli::{Cli, Command};
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn silent_node_leaves_time_for_next() {
         let ca = authority("test", Validity { unix_s: 1_800_000_000, days: 1 }).unwrap().cert;
         let file = tempfile::NamedTempFile::new().unwrap();

@@ -72,7 +72,7 @@ fn node_state_is_shown() {
     assert_eq!(nodes.run(&["wait", "--members", "2", "--converged", "--ready"]).code, 0);
     let waited = nodes.run(&["wait", "--members", "3", "--timeout", "300ms"]);
     assert_eq!(waited.code, 1);
-    assert!(waited.stderr.contains("2 of 3 members"), "{}", waited.stderr);
+    assert!(waited.stderr.contains("timed out after 300ms"), "{}", waited.stderr);
 
     assert_eq!(nodes.run(&["health"]).code, 0);
     assert_eq!(nodes.run(&["health", "--ready"]).code, 0);

@@ -16,6 +16,7 @@ use waxwing_client::{Client, Events, Options};
 use waxwing_config::Config;
 use waxwing_runtime::tls::issue::authority;
 
+use crate::time::Frozen;
 use crate::tls::{config, connector, valid};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -218,7 +219,7 @@ async fn http2_floods_do_not_affect_other_clients() {
     bystander.expect_delivery("after all of them").await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn guards_end_and_count_connections() {
     let node = TestNode::with_config(|config| {
         (config.listen.web, config.web.development) = (config.listen.http, true);
@@ -231,7 +232,7 @@ async fn guards_end_and_count_connections() {
     };
     let head = format!("GET / HTTP/1.1\r\n{}\r\n", "a: b\r\n".repeat(1_000)).into_bytes();
     for (address, sent, port, guard) in [
-        (bound.grpc, http2("rapid reset", 200_000), "grpc", "cancelled_calls"),
+        (bound.grpc, http2("rapid reset", 40_000), "grpc", "cancelled_calls"),
         (bound.grpc, http2("empty data", 1_000), "grpc", "frames"),
         (bound.grpc, http2("window overflow", 2), "grpc", "protocol"),
         (bound.peer, http2("priorities", 2_000), "peer", "handshake_bytes"),
@@ -244,7 +245,10 @@ async fn guards_end_and_count_connections() {
         let (mut reader, mut writer) = TcpStream::connect(address).await.unwrap().into_split();
         let mut answer = Vec::new();
         let both = async { tokio::join!(writer.write_all(&sent), reader.read_to_end(&mut answer)) };
-        let _ = within("the node closes the connection", both).await;
+        // Each second forgives 1,000 cancelled calls, and a busy node handles fewer.
+        let frozen = Frozen::new();
+        let _ = within(&format!("the guard {guard} closes the connection"), both).await;
+        drop(frozen);
         until(&format!("the node counts {labels:?}"), async || count().await > before).await;
     }
 }

@@ -8,7 +8,9 @@ use cluster_tests::wait::within;
 use waxwing_config::{Config, OnGap, Secret};
 use waxwing_node::NodeHandle;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+use crate::time::Frozen;
+
+#[tokio::test]
 async fn client_needs_password() {
     let node = TestNode::with_config(|config| {
         config.redis.password = Some(Secret::new(b"secret".to_vec()));
@@ -16,6 +18,7 @@ async fn client_needs_password() {
     })
     .await;
     let handle = node.handle();
+    let frozen = Frozen::new();
     let mut client = Redis::connect(&handle).await;
     client.expect_reply(&[b"PUBLISH", b"c", b"x"], b"-NOAUTH Authentication required.\r\n").await;
     assert_eq!(handle.broker().attached(), 0);
@@ -25,12 +28,14 @@ async fn client_needs_password() {
     client.expect(b"+OK\r\n:0\r\n").await;
     assert_eq!(handle.broker().attached(), 1);
 
-    let silent = Redis::connect(&handle).await;
-    assert_eq!(silent.rest().await, b"");
     let mut large = Redis::connect(&handle).await;
     large.send(b"*2\r\n$4\r\nAUTH\r\n$20000\r\n").await;
     let replies = b"-ERR Protocol error: unauthenticated bulk length\r\n";
     assert_eq!(large.rest().await, replies);
+    drop(frozen);
+
+    let silent = Redis::connect(&handle).await;
+    assert_eq!(silent.rest().await, b"");
     client.expect_reply(&[b"PING"], b"+PONG\r\n").await;
 }
 

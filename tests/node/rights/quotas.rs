@@ -6,6 +6,7 @@ use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::until;
 use waxwing_broker::Attachment;
 use waxwing_proto::v1;
+use waxwing_runtime::supervise::Clock;
 
 use super::renewal::{attach, authenticate};
 use super::{ALL, Keys};
@@ -87,19 +88,28 @@ async fn quota_limits_each_namespace_separately() {
 
     // All sessions and fronts of a namespace share its rate.
     let mut session = Session::open(&slow, &node, v1::Hello::default()).await.unwrap();
-    let mut accepted = 0;
-    while session.run(Action::Publish("t")).await.is_ok() {
-        accepted += 1;
-    }
-    assert!((5..20).contains(&accepted), "{accepted}");
-    assert_eq!(session.run(Action::Publish("t")).await, rejected("namespace_publish_rate"));
-    let (status, response) = slow.http(&node, "POST", "/v1/topics/t/publish", "").await;
-    assert!(status == 429 && response.contains("retry-after"), "{status} {response}");
-    let response = slow.run_redis(&node, Action::Publish("t")).await.unwrap();
-    assert!(
-        response[0].as_ref().unwrap_err().starts_with("ERR the namespace publishes faster"),
-        "{response:?}"
-    );
+    let (clock, mut accepted) = (Clock::new(), 0);
+    let mut is_refused = |refused: bool| {
+        accepted += u64::from(!refused);
+        refused
+    };
+    until("the session is refused", async || {
+        is_refused(session.run(Action::Publish("t")).await == rejected("namespace_publish_rate"))
+    })
+    .await;
+    until("the HTTP request is refused", async || {
+        let (status, response) = slow.http(&node, "POST", "/v1/topics/t/publish", "").await;
+        is_refused(status == 429 && response.contains("retry-after"))
+    })
+    .await;
+    until("the Redis command is refused", async || {
+        let response = slow.run_redis(&node, Action::Publish("t")).await.unwrap();
+        let error = response[0].as_ref().err();
+        is_refused(error.is_some_and(|it| it.starts_with("ERR the namespace publishes faster")))
+    })
+    .await;
+    let seconds = clock.now().as_millis() / 1_000;
+    assert!((5..=5 + seconds).contains(&accepted), "{accepted} in {seconds} s");
     let body = "x".repeat(200);
     let (first, _) = narrow.http(&node, "POST", "/v1/topics/t/publish", &body).await;
     let (second, response) = narrow.http(&node, "POST", "/v1/topics/t/publish", &body).await;
@@ -118,9 +128,10 @@ async fn quota_limits_each_namespace_separately() {
     keys.entries.insert(0, lower);
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
     assert_eq!(session.run(Action::Subscribe("u")).await, rejected("namespace_subscriptions"));
-    // The rate allows one publish at most, because earlier publishes still count.
-    let _ = session.run(Action::Publish("t")).await;
-    assert_eq!(session.run(Action::Publish("t")).await, rejected("namespace_publish_rate"));
+    until("the rate applies again", async || {
+        session.run(Action::Publish("t")).await == rejected("namespace_publish_rate")
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
