@@ -32,14 +32,19 @@ const SERVICES: &[&str] = &[
 
 /// The lines of `cargo tree`: a package with its version and its features.
 fn tree(packages: &str, edges: &str) -> BTreeSet<String> {
+    let text = cargo_tree(&[packages, "--edges", edges, "--format={p} [{f}]"]);
+    text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+fn cargo_tree(options: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", packages, "--edges", edges, "--prefix=none", "--format={p} [{f}]"])
+        .args(["tree", "--prefix=none"])
+        .args(options)
         .current_dir(ROOT)
         .output()
         .expect("cargo runs");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let text = String::from_utf8_lossy(&output.stdout);
-    text.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// The packages that a crate needs, directly or not, and the crate itself.
@@ -93,13 +98,17 @@ fn crates_depend_only_on_earlier_rows() {
     let page = fs::read_to_string(Path::new(ROOT).join("ARCHITECTURE.md")).expect("it exists");
     let table = page.split("| Crates | Job |\n").nth(1).expect("the page has the table");
     let rows = table.lines().skip(1).map_while(|line| line.split('|').nth(1));
+    // A paragraph has a package and its direct dependencies.
+    let trees = cargo_tree(&["--workspace", "--edges=normal", "--depth=1", "--no-dedupe"]);
     let mut earlier = BTreeSet::new();
     for row in rows {
         let names: Vec<&str> = row.split('`').skip(1).step_by(2).collect();
         for name in &names {
-            let mut needed = dependencies(name);
-            needed.retain(|other| other.starts_with("waxwing-") && !earlier.contains(other));
-            assert_eq!(Vec::from_iter(needed), [format!("waxwing-{name}")], "in the row {row}");
+            let tree = trees.split("\n\n").find(|it| it.starts_with(&format!("waxwing-{name} ")));
+            let lines = tree.expect("the table names a crate").lines();
+            let mut needed: Vec<_> = lines.filter_map(|line| line.split(' ').next()).collect();
+            needed.retain(|other| other.starts_with("waxwing-") && !earlier.contains(*other));
+            assert_eq!(needed, [format!("waxwing-{name}")], "in the row {row}");
         }
         earlier.extend(names.iter().map(|name| format!("waxwing-{name}")));
     }

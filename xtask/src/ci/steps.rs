@@ -117,7 +117,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build", "apt"])
         .lanes(LANES),
     // Waits for `tests`, because with its low priority it could hold Cargo's lock for a long time.
-    step("seeds", "search for injected bugs, and repeat the seeds of earlier bugs", seeds)
+    step("seeds", "the long simulations, which also search for injected bugs", seeds)
         .needs(&["tests"])
         .last(),
     step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
