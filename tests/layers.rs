@@ -98,7 +98,7 @@ fn crates_depend_only_on_earlier_rows() {
     let page = fs::read_to_string(Path::new(ROOT).join("ARCHITECTURE.md")).expect("it exists");
     let table = page.split("| Crates | Job |\n").nth(1).expect("the page has the table");
     let rows = table.lines().skip(1).map_while(|line| line.split('|').nth(1));
-    // A paragraph has a package and its direct dependencies.
+    // Cargo prints each package with its direct dependencies, and then an empty line.
     let trees = cargo_tree(&["--workspace", "--edges=normal", "--depth=1", "--no-dedupe"]);
     let mut earlier = BTreeSet::new();
     for row in rows {

@@ -245,7 +245,7 @@ async fn guards_end_and_count_connections() {
         let (mut reader, mut writer) = TcpStream::connect(address).await.unwrap().into_split();
         let mut answer = Vec::new();
         let both = async { tokio::join!(writer.write_all(&sent), reader.read_to_end(&mut answer)) };
-        // Each second forgives 1,000 cancelled calls, and a busy node handles fewer.
+        // The guard subtracts 1,000 cancelled calls a second, and a busy node handles fewer.
         let frozen = Frozen::new();
         let _ = within(&format!("the guard {guard} closes the connection"), both).await;
         drop(frozen);

@@ -14,8 +14,8 @@ pub(crate) async fn skip(time: Duration) {
     tokio::time::resume();
 }
 
-/// Stops the time while it exists. So no rate recovers and no timer expires, however slow the
-/// machine is. A wait of the test fails only after [`FROZEN_MAX`].
+/// A guard that stops Tokio's clock. No rate recovers and no timer expires, however slow the
+/// machine is. A timer, also that of `until` or `within`, waits for [`FROZEN_MAX`].
 pub(crate) struct Frozen {
     _end: mpsc::Sender<()>,
 }

@@ -3,13 +3,30 @@
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
-use cluster_tests::wait::until;
+use cluster_tests::wait::{until, within};
 use waxwing_broker::Attachment;
 use waxwing_proto::v1;
 use waxwing_runtime::supervise::Clock;
 
 use super::renewal::{attach, authenticate};
 use super::{ALL, Keys};
+
+/// Returns the number of accepted requests, and the result of the first other one.
+async fn repeat_while<T>(
+    is_accepted: impl Fn(&T) -> bool,
+    mut request: impl AsyncFnMut() -> T,
+) -> (u64, T) {
+    within("a request is refused", async {
+        let mut accepted = 0;
+        loop {
+            match request().await {
+                result if is_accepted(&result) => accepted += 1,
+                result => return (accepted, result),
+            }
+        }
+    })
+    .await
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn quota_limits_each_namespace_separately() {
@@ -88,26 +105,19 @@ async fn quota_limits_each_namespace_separately() {
 
     // All sessions and fronts of a namespace share its rate.
     let mut session = Session::open(&slow, &node, v1::Hello::default()).await.unwrap();
-    let (clock, mut accepted) = (Clock::new(), 0);
-    let mut is_refused = |refused: bool| {
-        accepted += u64::from(!refused);
-        refused
-    };
-    until("the session is refused", async || {
-        is_refused(session.run(Action::Publish("t")).await == rejected("namespace_publish_rate"))
-    })
-    .await;
-    until("the HTTP request is refused", async || {
-        let (status, response) = slow.http(&node, "POST", "/v1/topics/t/publish", "").await;
-        is_refused(status == 429 && response.contains("retry-after"))
-    })
-    .await;
-    until("the Redis command is refused", async || {
-        let response = slow.run_redis(&node, Action::Publish("t")).await.unwrap();
-        let error = response[0].as_ref().err();
-        is_refused(error.is_some_and(|it| it.starts_with("ERR the namespace publishes faster")))
-    })
-    .await;
+    let clock = Clock::new();
+    let publish = Action::Publish("t");
+    let (mut accepted, result) =
+        repeat_while(Result::is_ok, async || session.run(publish).await).await;
+    assert_eq!(result, rejected("namespace_publish_rate"));
+    let http = async || slow.http(&node, "POST", "/v1/topics/t/publish", "").await;
+    let (count, (status, response)) = repeat_while(|it: &(_, _)| it.0 == 200, http).await;
+    assert!(status == 429 && response.contains("retry-after"), "{status} {response}");
+    accepted += count;
+    let redis = async || slow.run_redis(&node, publish).await.unwrap().remove(0);
+    let (count, response) = repeat_while(Result::is_ok, redis).await;
+    assert!(response.unwrap_err().starts_with("ERR the namespace publishes faster"));
+    accepted += count;
     let seconds = clock.now().as_millis() / 1_000;
     assert!((5..=5 + seconds).contains(&accepted), "{accepted} in {seconds} s");
     let body = "x".repeat(200);
@@ -128,10 +138,11 @@ async fn quota_limits_each_namespace_separately() {
     keys.entries.insert(0, lower);
     assert_eq!(node.broker().set_access(&keys.access()), Some(0));
     assert_eq!(session.run(Action::Subscribe("u")).await, rejected("namespace_subscriptions"));
-    until("the rate applies again", async || {
-        session.run(Action::Publish("t")).await == rejected("namespace_publish_rate")
-    })
-    .await;
+    let clock = Clock::new();
+    let (accepted, result) = repeat_while(Result::is_ok, async || session.run(publish).await).await;
+    assert_eq!(result, rejected("namespace_publish_rate"));
+    let seconds = clock.now().as_millis() / 1_000;
+    assert!(accepted <= 1 + seconds, "{accepted} in {seconds} s");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
