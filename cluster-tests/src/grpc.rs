@@ -189,10 +189,16 @@ impl Session {
     pub async fn texts_until(&mut self, last: &str) -> Vec<String> {
         let mut texts = Vec::new();
         while texts.last().is_none_or(|text| text != last) {
-            if let EventKind::Batch(batch) = self.event().await {
-                let payloads = batch.messages.iter().map(|message| &message.payload);
-                texts.extend(payloads.map(|one| String::from_utf8_lossy(one).into_owned()));
-            }
+            // Keep-alives must not extend the wait.
+            let batch = within("messages arrive", async {
+                loop {
+                    if let EventKind::Batch(batch) = self.event().await {
+                        break batch;
+                    }
+                }
+            });
+            let payloads = batch.await.messages.into_iter().map(|message| message.payload);
+            texts.extend(payloads.map(|one| String::from_utf8_lossy(&one).into_owned()));
         }
         texts
     }

@@ -47,6 +47,13 @@ impl Connection {
     }
 }
 
+/// Starts a node that waits an hour for a [`Connection`], which answers no pings.
+async fn patient_node() -> TestNode {
+    let hour = Duration::from_secs(3_600);
+    TestNode::with_config(|config| (config.limits.handshake, config.limits.idle) = (hour, hour))
+        .await
+}
+
 fn request(stream: u32, kind: Kind) -> Vec<u8> {
     let message = stream::frame(vec![(0, kind)]);
     frame(DATA, 0, stream, &[&[0, 0, 0, 0, message.len() as u8], &*message].concat())
@@ -58,7 +65,7 @@ fn streams(count: usize) -> impl Iterator<Item = u32> {
 
 #[tokio::test]
 async fn backlog_of_small_frames_arrives_in_order() {
-    let node = TestNode::start().await;
+    let node = patient_node().await;
     let mut subscriber = node.session().await;
     subscriber.subscribe(&["t"], &[]).await;
     let mut publisher = Connection::open(&node).await;
@@ -72,7 +79,7 @@ async fn backlog_of_small_frames_arrives_in_order() {
 
 #[tokio::test]
 async fn calls_that_timed_out_keep_their_connection() {
-    let node = TestNode::start().await;
+    let node = patient_node().await;
     let mut client = Connection::open(&node).await;
     let publish = call("/waxwing.v1.PubSub/Publish");
     let timed_out = |stream| {
@@ -86,7 +93,7 @@ async fn calls_that_timed_out_keep_their_connection() {
 #[tokio::test]
 async fn late_bodies_of_refused_calls_keep_connection() {
     const CALLS: usize = 900;
-    let node = TestNode::start().await;
+    let node = patient_node().await;
     let mut client = Connection::open(&node).await;
     let clock = Clock::new();
     let unknown = call("/waxwing.v1.PubSub/Unknown");
