@@ -1,34 +1,9 @@
-//! Runs the largest simulations, repeats the seeds of earlier bugs, and searches for each injected
-//! bug. These simulations take minutes, so `cargo xtask test` leaves them to CI.
+//! Repeats the seeds of earlier bugs, and searches for each injected bug. These simulations take
+//! minutes, so `cargo xtask test` leaves them to CI.
 
 use std::process::Command;
 
-use super::{PROGRAM, are_seeds_exact, expect_no_violation, expect_repeatable};
-
-#[test]
-fn same_seed_repeats_simulation() {
-    // The nodes of seed 1 bootstrap a Raft group.
-    assert_ne!(expect_repeatable(1)["trace"], expect_repeatable(3)["trace"]);
-}
-
-/// The clocks of this simulation differ, and its values are older than positions last.
-#[test]
-fn new_subscribers_receive_the_latest_value() {
-    expect_no_violation(1_000_000, &[]);
-}
-
-/// A cut pair, and a lost zone between regions. A sweep of 110 seeds has all other faults.
-#[test]
-fn majority_progresses_on_half_broken_networks() {
-    for seed in [3_000_005, 3_000_008] {
-        expect_no_violation(seed, &[]);
-    }
-}
-
-#[test]
-fn restarts_of_one_node_lose_nothing() {
-    expect_repeatable(1_000_004);
-}
+use super::{PROGRAM, are_seeds_exact, expect_no_violation};
 
 #[test]
 fn regression_seeds_break_no_guarantee() {

@@ -51,8 +51,20 @@ fn expect_repeatable(seed: u64) -> Value {
 }
 
 #[test]
+fn same_seed_repeats_simulation() {
+    // The nodes of seed 1 bootstrap a Raft group.
+    assert_ne!(expect_repeatable(1)["trace"], expect_repeatable(3)["trace"]);
+}
+
+#[test]
 fn same_seed_repeats_simulation_with_history() {
     expect_repeatable(1_000_002);
+}
+
+/// The clocks of this simulation differ, and its values are older than positions last.
+#[test]
+fn new_subscribers_receive_the_latest_value() {
+    expect_no_violation(1_000_000, &[]);
 }
 
 #[test]
@@ -62,9 +74,22 @@ fn nodes_without_quorum_keep_topics_closed() {
     }
 }
 
+/// A cut pair, and a lost zone between regions. A sweep of 110 seeds has all other faults.
+#[test]
+fn majority_progresses_on_half_broken_networks() {
+    for seed in [3_000_005, 3_000_008] {
+        expect_no_violation(seed, &[]);
+    }
+}
+
 #[test]
 fn each_tab_keeps_one_session() {
     expect_no_violation(4_000_000, &[]);
+}
+
+#[test]
+fn restarts_of_one_node_lose_nothing() {
+    expect_repeatable(1_000_004);
 }
 
 #[test]
