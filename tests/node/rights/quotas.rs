@@ -110,16 +110,18 @@ async fn quota_limits_each_namespace_separately() {
     let (mut accepted, result) =
         repeat_while(Result::is_ok, async || session.run(publish).await).await;
     assert_eq!(result, rejected("namespace_publish_rate"));
+    assert!(accepted >= 5, "the session got only {accepted} publishes of the burst");
     let http = async || slow.http(&node, "POST", "/v1/topics/t/publish", "").await;
     let (count, (status, response)) = repeat_while(|it: &(_, _)| it.0 == 200, http).await;
     assert!(status == 429 && response.contains("retry-after"), "{status} {response}");
     accepted += count;
     let redis = async || slow.run_redis(&node, publish).await.unwrap().remove(0);
     let (count, response) = repeat_while(Result::is_ok, redis).await;
-    assert!(response.unwrap_err().starts_with("ERR the namespace publishes faster"));
+    let error = response.unwrap_err();
+    assert!(error.starts_with("ERR the namespace publishes faster"), "{error}");
     accepted += count;
     let seconds = clock.now().as_millis() / 1_000;
-    assert!((5..=5 + seconds).contains(&accepted), "{accepted} in {seconds} s");
+    assert!(accepted <= 5 + seconds, "{accepted} in {seconds} s");
     let body = "x".repeat(200);
     let (first, _) = narrow.http(&node, "POST", "/v1/topics/t/publish", &body).await;
     let (second, response) = narrow.http(&node, "POST", "/v1/topics/t/publish", &body).await;
