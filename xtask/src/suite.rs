@@ -24,8 +24,8 @@ Usage: cargo xtask test [CRATE] [FILTER] [OPTION ...]
 The runner is cargo-nextest if it is installed, and `cargo test` if not. In a run of all crates,
 tests that wait run beside tests that compute. The command ends with the time of each phase.
 
-The long simulations have large runs, the seeds of earlier bugs, and searches for injected bugs. The
-command leaves them out if it has no arguments. CI and the filter `long_simulations` run them.
+The long simulations run the seeds of earlier bugs, and search for injected bugs. The command leaves
+them out if it has no arguments. CI and the filter `long_simulations` run them.
 
 The tests in tests/database start their own PostgreSQL and PgBouncer. They run with the crates
 `waxwing` and `database`. The command installs missing programs with apt, through sudo if need be.
