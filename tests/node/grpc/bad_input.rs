@@ -18,6 +18,8 @@ use waxwing_proto::v1;
 use waxwing_proto::v1::request::Kind;
 use waxwing_runtime::metrics::names::LIMIT_REJECTIONS;
 
+use crate::time::Frozen;
+
 #[tokio::test]
 async fn first_request_must_be_hello() {
     let node = TestNode::start().await;
@@ -33,8 +35,10 @@ async fn first_request_must_be_hello() {
 async fn connection_without_hello_is_closed() {
     let limits = Limits { handshake: Duration::from_millis(200), ..Limits::default() };
     let node = TestNode::with_limits(limits).await;
+    let frozen = Frozen::new();
     let mut idle = node.session().await;
     let mut client = node.stream().await;
+    drop(frozen);
     assert_eq!(client.end_codes().await, (Code::FailedPrecondition, "no_hello".to_owned()));
     // No byte, an incomplete preface, and another protocol.
     for sent in [&b""[..], b"PRI * HTTP/2.0\r\n", b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"] {
