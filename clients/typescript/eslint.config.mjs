@@ -26,6 +26,7 @@ export default defineConfig(
           'URLSearchParams',
           'clearTimeout',
           'console',
+          'clearInterval',
           'fetch',
           'process',
           'setInterval',

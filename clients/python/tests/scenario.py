@@ -6,7 +6,7 @@ import asyncio
 import functools
 import itertools
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
 Event = TypeVar("Event")
@@ -43,3 +43,17 @@ async def until(condition: Callable[[], object], what: str, seconds: float = 20)
     while not condition():
         assert time.monotonic() < end, f"not within {seconds:g} s: {what}"
         await asyncio.sleep(0.02)
+
+
+async def within(seconds: float, call: Awaitable[Event]) -> Event:
+    """Return the result of a call, which must come in time.
+
+    The time is counted in short steps, so it stands still while a busy machine stops the process.
+    """
+    task = asyncio.ensure_future(call)
+    for _ in range(round(seconds / 0.05)):
+        await asyncio.wait([task], timeout=0.05)
+        if task.done():
+            return task.result()
+    task.cancel()
+    raise AssertionError(f"no result within {seconds:g} s")

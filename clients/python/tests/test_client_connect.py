@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from conftest import Secured, free_port
-from scenario import new_topic, scenario
+from scenario import new_topic, scenario, within
 
 from waxwing_client import NoNodeError, WaxwingError, connect
 from waxwing_client.http import Http
@@ -20,10 +20,8 @@ from waxwing_client.testing import Cluster
 
 async def refusal(*nodes: str, **options: object) -> NoNodeError:
     """Return the error of a connection, which must come within 5 s."""
-    began = time.monotonic()
     with pytest.raises(NoNodeError) as raised:
-        await connect(*nodes, **options)  # type: ignore[arg-type]
-    assert time.monotonic() - began < 5
+        await within(5, connect(*nodes, **options))  # type: ignore[arg-type]
     return raised.value
 
 

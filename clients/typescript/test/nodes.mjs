@@ -146,3 +146,18 @@ async function createAccess(folder, names, needsCertificate) {
   const access = ['--tls-ca', 'ca.pem', '--key-file', 'app.access'];
   return needsCertificate ? [...access, '--client-cert', 'app.pem', '--client-key', 'app.key'] : access;
 }
+
+/**
+ * Returns the result of a promise, which must come in time. The time is counted in short steps, so it
+ * stands still while a busy machine stops the process.
+ */
+export function within(seconds, promise) {
+  return new Promise((resolve, reject) => {
+    let steps = seconds * 20;
+    const timer = setInterval(() => {
+      steps -= 1;
+      if (steps <= 0) reject(new Error(`no result within ${seconds} s`));
+    }, 50).unref();
+    promise.then(resolve, reject).finally(() => clearInterval(timer));
+  });
+}

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { after, before, test } from 'node:test';
 import { connect } from 'waxwing-client/browser';
-import { startCluster, until, unusedAddress } from '../nodes.mjs';
+import { startCluster, until, unusedAddress, within } from '../nodes.mjs';
 import { BlockedWebSocket, enter, page, tokenOf } from './pages.mjs';
 
 let cluster;
@@ -70,10 +70,8 @@ test('missing node is reported within 5 seconds', async (context) => {
   await Promise.all(cases.map(async ([address, code, text, options]) => {
     const ann = page(address, 'ann', options);
     context.after(() => ann.close());
-    const start = Date.now();
     const sent = assert.rejects(ann.join(topicOf()).send('move', {}), { code: 'not_joined', message: text });
-    const error = await until(`the error for ${address}`, () => ann.problems[0]);
-    assert.ok(Date.now() - start < 5000, `${Date.now() - start} ms`);
+    const error = await within(5, until(`the error for ${address}`, () => ann.problems[0]));
     assert.equal(error.code, code);
     assert.match(error.message, text);
     await sent;

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { once } from 'node:events';
 import { after, before, test } from 'node:test';
 import { connect, http, token } from 'waxwing-client';
-import { startCluster, unusedAddress, until } from '../nodes.mjs';
+import { startCluster, unusedAddress, until, within } from '../nodes.mjs';
 
 let [plain, secure] = [];
 before(async () => {
@@ -179,12 +179,10 @@ test('publish is repeated after a refused connection', { timeout: 60_000 }, asyn
 
 test('silent port is reported within 5 s', async (t) => {
   const silent = await serve(t, () => {});
-  const start = Date.now();
   await Promise.all([
-    assert.rejects(http(silent).who('x'), /no answer in time[^]*another program may use the port/),
-    assert.rejects(http(silent).publish('x', 'x'), /may or may not[^]*another program may use the port/),
+    assert.rejects(within(5, http(silent).who('x')), /no answer in time[^]*another program may use the port/),
+    assert.rejects(within(5, http(silent).publish('x', 'x')), /may or may not[^]*another program may use the port/),
   ]);
-  assert.ok(Date.now() - start < 5000);
 });
 
 test('message is never published twice', async (t) => {

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { after, before, test } from 'node:test';
 import { connect } from 'waxwing-client';
-import { startCluster, unusedAddress } from '../nodes.mjs';
+import { startCluster, unusedAddress, within } from '../nodes.mjs';
 
 let [plain, secure, strict] = [];
 before(async () => {
@@ -17,13 +17,11 @@ after(() => Promise.all([plain, secure, strict].map((cluster) => cluster?.stop()
 
 /** Returns the error text of a connection that fails within 5 s. */
 async function failure(...args) {
-  const start = Date.now();
-  const error = await connect(...args).then(
+  const error = await within(5, connect(...args)).then(
     (client) => client.close().then(() => assert.fail('the client has connected')),
     (failed) => failed,
   );
   assert.equal(error.name, 'WaxwingError', error.stack);
-  assert.ok(Date.now() - start < 5000, `${Date.now() - start} ms`);
   return error;
 }
 
