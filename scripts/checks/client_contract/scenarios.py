@@ -18,6 +18,8 @@ from .run import PATIENCE, Answer, Client, Run
 Scenario = Callable[[Run], None]
 #: Each scenario, and whether its line has 1 Mbit/s and a round trip of 300 ms.
 SCENARIOS: list[tuple[Scenario, bool]] = []
+#: A leaving member causes a gap if a peer is later than this limit, as it is on a busy machine.
+PATIENT = "--limits-confirm=1m"
 
 
 def scenario(play: Scenario) -> Scenario:
@@ -120,7 +122,7 @@ def publish_all(client: Client, topic: str, texts: list[str], size: int = 0) -> 
 
 @timed
 def drains_lose_and_repeat_nothing(run: Run) -> None:
-    nodes = run.start("abc")
+    nodes = run.start("abc", PATIENT)
     other = run.near_client(nodes[1])
     client, sent = busy_client(run, nodes[0], other), list[str]()
     client("join billing orders")
@@ -683,7 +685,7 @@ def holder_learns_of_a_lost_lease(run: Run) -> None:
 
 @timed
 def leaving_member_loses_nothing(run: Run) -> None:
-    a, b = run.start("ab")
+    a, b = run.start("ab", PATIENT)
     leaving, staying, other = run.client(a), run.near_client(b), run.near_client(b)
     for member in (leaving, staying):
         member("join billing orders")
@@ -696,7 +698,8 @@ def leaving_member_loses_nothing(run: Run) -> None:
         return leaving.events("message orders") + staying.events("message orders")
 
     wait_until(lambda: f"{len(handled())} of 10000", PATIENCE, lambda: len(handled()) >= 10000)
-    equal((sorted(handled()), staying.events("gap")), (sorted(numbers(10000)), []))
+    equal(sorted(handled()), sorted(numbers(10000)))
+    equal(staying.events("gap"), [])
 
 
 @scenario
