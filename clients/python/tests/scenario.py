@@ -46,9 +46,9 @@ async def until(condition: Callable[[], object], what: str, seconds: float = 20)
 
 
 async def within(seconds: float, call: Awaitable[Event]) -> Event:
-    """Return the result of a call, which must come in time.
+    """Return the result of a call, and fail if it takes longer than `seconds`.
 
-    The time is counted in short steps, so it stands still while a busy machine stops the process.
+    Counts steps of 50 ms, so a stalled process or a blocked event loop uses only one step.
     """
     task = asyncio.ensure_future(call)
     for _ in range(round(seconds / 0.05)):

@@ -148,8 +148,8 @@ async function createAccess(folder, names, needsCertificate) {
 }
 
 /**
- * Returns the result of a promise, which must come in time. The time is counted in short steps, so it
- * stands still while a busy machine stops the process.
+ * Returns the result of a promise, and fails if it takes longer than `seconds`. Counts steps of
+ * 50 ms, so a stalled process or a blocked event loop uses only one step.
  */
 export function within(seconds, promise) {
   return new Promise((resolve, reject) => {

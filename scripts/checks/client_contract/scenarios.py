@@ -18,8 +18,9 @@ from .run import PATIENCE, Answer, Client, Run
 Scenario = Callable[[Run], None]
 #: Each scenario, and whether its line has 1 Mbit/s and a round trip of 300 ms.
 SCENARIOS: list[tuple[Scenario, bool]] = []
-#: A leaving member causes a gap if a peer is later than this limit, as it is on a busy machine.
-PATIENT = "--limits-confirm=1m"
+#: A leaving member causes a possible gap if a peer misses this limit. The default of 1 s is too
+#: short on a busy machine.
+LONG_CONFIRM = "--limits-confirm=1m"
 
 
 def scenario(play: Scenario) -> Scenario:
@@ -122,7 +123,7 @@ def publish_all(client: Client, topic: str, texts: list[str], size: int = 0) -> 
 
 @timed
 def drains_lose_and_repeat_nothing(run: Run) -> None:
-    nodes = run.start("abc", PATIENT)
+    nodes = run.start("abc", LONG_CONFIRM)
     other = run.near_client(nodes[1])
     client, sent = busy_client(run, nodes[0], other), list[str]()
     client("join billing orders")
@@ -685,7 +686,7 @@ def holder_learns_of_a_lost_lease(run: Run) -> None:
 
 @timed
 def leaving_member_loses_nothing(run: Run) -> None:
-    a, b = run.start("ab", PATIENT)
+    a, b = run.start("ab", LONG_CONFIRM)
     leaving, staying, other = run.client(a), run.near_client(b), run.near_client(b)
     for member in (leaving, staying):
         member("join billing orders")

@@ -26,7 +26,8 @@ export async function testDemo(tests, cluster) {
       for (let left = tries; left > 0; left -= 1) {
         await from.locator("#text").fill(text);
         await from.locator("form button").click();
-        if (await heard.waitFor(left > 1 ? { timeout: 5000 } : {}).then(() => true, () => false)) return;
+        const timeout = left > 1 ? 5000 : undefined; // The last try has Playwright's default.
+        if (await heard.waitFor({ timeout }).then(() => true, () => false)) return;
       }
       throw new Error(`the other page has not received: ${text}`);
     };

@@ -254,7 +254,7 @@ async function testNodes(tests, cluster, open, folder) {
 
   await run("all is well", async () => {
     page = await open(`http://${a.http}/`);
-    for (const node of cluster.nodes) await state(page, node, "ready").waitFor({ timeout: 20_000 });
+    for (const node of cluster.nodes) await state(page, node, "ready").waitFor();
     // The nodes may still choose their Raft voters.
     await headline(page, "All well", 40_000);
     await shoot(page, "light");
