@@ -97,6 +97,7 @@ async fn page_absent_at_kill_receives_gap() {
 async fn gap_precedes_messages_after_unrelayed_ones() {
     let app = App::start().await;
     let mut ann = page(&app.node, "ann").await;
+    app.sql.until("SELECT count(*) FROM waxwing.nodes", "1").await;
     // Another instance has considered this one dead.
     app.sql.run("DELETE FROM waxwing.nodes; SELECT waxwing.publish('history:1', 'later')").await;
     ann.expect_event("gap").await;
