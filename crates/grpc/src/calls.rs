@@ -12,6 +12,7 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 use waxwing_broker::{Attachment, AuthContext, ConnectRequest};
 use waxwing_proto::frames::{PREFIX_LEN, message_bytes};
+use waxwing_pubsub::mailbox::JoinRuns;
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{LogLimit, Task, boxed};
 
@@ -68,6 +69,7 @@ pub(super) fn unary<R: Unary>(Call { deps, caller, request }: Call) -> Answer {
 pub(super) fn stream<R, F>(
     Call { deps, caller, request }: Call,
     open: fn(Arc<GrpcDeps>, ConnectRequest, R) -> F,
+    join: JoinRuns,
 ) -> Result<Response<Body>, Status>
 where
     R: Message + Default + 'static,
@@ -88,7 +90,7 @@ where
         linger: Some(Duration::ZERO),
         overlap: false,
     };
-    let (mut opened, response) = writing::response(caller.cut().clone(), None);
+    let (mut opened, response) = writing::response(caller.cut().clone(), None, join);
     let mut reader = FrameReader::new(request.into_body(), caller.cut().clone());
     let task = Task::Session(format!("grpc {address}"));
     deps.supervisor.clone().spawn_session(task, async move {

@@ -12,6 +12,7 @@ mod dispatch;
 pub mod fuzz;
 mod gzip;
 mod health;
+mod joining;
 pub mod pages;
 mod pending;
 mod presence;

@@ -14,6 +14,7 @@ use waxwing_broker::{
     Attachment, AuthContext, ConnectRequest, EventEncoder, GoAway, KeepAlive, Welcome, parse_page,
 };
 use waxwing_proto::v1;
+use waxwing_pubsub::mailbox::concat_runs;
 use waxwing_replicator::{Query, Update};
 
 use super::GrpcDeps;
@@ -27,7 +28,7 @@ pub(super) fn call(call: Call) -> Answer {
     match call.request.uri().path() {
         "/waxwing.v1.Presence/List" => unary::<v1::ListRequest>(call),
         "/waxwing.v1.Presence/Count" => unary::<v1::CountRequest>(call),
-        "/waxwing.v1.Presence/Watch" => in_own_task(|| stream(call, watch)),
+        "/waxwing.v1.Presence/Watch" => in_own_task(|| stream(call, watch, concat_runs)),
         _ => in_own_task(|| Err(Status::unimplemented("the methods are List, Count and Watch"))),
     }
 }

@@ -16,6 +16,7 @@ use super::GrpcDeps;
 use super::calls::{Call, Unary, stream, unary};
 use super::codec::{self, ListenerEncoder};
 use super::convert::status_of;
+use super::joining::join_frames;
 use super::routes::{Answer, in_own_task};
 use super::subscriptions::codec as subscriptions;
 use super::subscriptions::parse;
@@ -29,7 +30,7 @@ pub(super) fn call(call: Call) -> Answer {
         "/waxwing.v1.PubSub/Publish" => unary::<v1::PublishRequest>(call),
         "/waxwing.v1.PubSub/History" => unary::<v1::HistoryRequest>(call),
         "/waxwing.v1.PubSub/DeleteHistory" => unary::<v1::DeleteHistoryRequest>(call),
-        "/waxwing.v1.PubSub/Subscribe" => in_own_task(|| stream(call, subscribe)),
+        "/waxwing.v1.PubSub/Subscribe" => in_own_task(|| stream(call, subscribe, join_frames)),
         _ => in_own_task(|| {
             Err(Status::unimplemented(
                 "the methods are Publish, Subscribe, History and DeleteHistory",

@@ -15,6 +15,7 @@ use super::codec::{Hello, SessionEncoder, SessionRequest};
 use super::convert::{self, status};
 use super::decode::{Decoder, Part};
 use super::dispatch::{self, RequestReader};
+use super::joining::join_frames;
 use super::pending::Pending;
 use super::reading::{FrameReader, ReadError};
 use super::routes::{Answer, in_own_task};
@@ -33,7 +34,7 @@ fn open(Call { deps, caller, request }: Call) -> Result<Response<Body>, Status> 
     let auth = convert::authenticate(deps.broker.authenticator(), request.headers())?;
     let address = caller.address.to_string();
     let reader = FrameReader::new(request.into_body(), caller.cut().clone());
-    let (opened, mut response) = writing::response(caller.cut().clone(), Some(caller));
+    let (opened, mut response) = writing::response(caller.cut().clone(), Some(caller), join_frames);
     // A larger message ends the stream, so clients must know the limit before they send.
     response.headers_mut().insert(waxwing_proto::FRAME_MAX_HEADER, deps.limits.get().frame.into());
     let (supervisor, task) = (deps.supervisor.clone(), Task::Session(format!("grpc {address}")));

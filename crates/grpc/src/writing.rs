@@ -10,6 +10,7 @@ use tonic::Status;
 use tonic::body::Body;
 use waxwing_broker::EventReceiver;
 use waxwing_proto::frames::{FrameBody, FrameSource};
+use waxwing_pubsub::mailbox::{JoinRuns, concat_runs};
 use waxwing_runtime::memory::Holding;
 use waxwing_runtime::supervise::Shutdown;
 
@@ -25,8 +26,12 @@ pub(super) type Opened = oneshot::Sender<Result<EventReceiver, Status>>;
 #[derive(Debug)]
 enum Source {
     /// The attachment is not open yet.
-    Opening(oneshot::Receiver<Result<EventReceiver, Status>>),
-    Open(EventReceiver),
+    Opening(oneshot::Receiver<Result<EventReceiver, Status>>, JoinRuns),
+    Open {
+        receiver: EventReceiver,
+        join: JoinRuns,
+        has_sent: bool,
+    },
     Ended,
 }
 
@@ -42,7 +47,7 @@ struct HeldSource {
 impl FrameSource for HeldSource {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         match (self.source.poll_next(cx), &self.source, &self.sender) {
-            (Poll::Pending, Source::Open(_), Some(sender)) => {
+            (Poll::Pending, Source::Open { .. }, Some(sender)) => {
                 sender.poll_progress(cx).map(|()| Some(Ok(Bytes::from_static(EMPTY_FRAME))))
             }
             (next, _, sender) => next.map_ok(|bytes| {
@@ -54,9 +59,13 @@ impl FrameSource for HeldSource {
 }
 
 /// Returns a response that starts at once. It continues when `Opened` has received the result.
-pub(super) fn response(connection: Shutdown, sender: Option<Caller>) -> (Opened, Response<Body>) {
+pub(super) fn response(
+    connection: Shutdown,
+    sender: Option<Caller>,
+    join: JoinRuns,
+) -> (Opened, Response<Body>) {
     let (opened, opening) = oneshot::channel();
-    let source = Source::Opening(opening);
+    let source = Source::Opening(opening, join);
     let source = HeldSource { source, taken: Holding::default(), connection, sender };
     (opened, response_from(source))
 }
@@ -72,10 +81,12 @@ impl FrameSource for Source {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         loop {
             match self {
-                Self::Opening(opening) => {
+                Self::Opening(opening, join) => {
                     let opened = ready!(std::pin::Pin::new(opening).poll(cx));
                     match opened {
-                        Ok(Ok(receiver)) => *self = Self::Open(receiver),
+                        Ok(Ok(receiver)) => {
+                            *self = Self::Open { receiver, join: *join, has_sent: false }
+                        }
                         Ok(Err(status)) => {
                             *self = Self::Ended;
                             return Poll::Ready(Some(Err(status)));
@@ -90,9 +101,14 @@ impl FrameSource for Source {
                         }
                     }
                 }
-                Self::Open(receiver) => {
-                    return match ready!(receiver.poll_take(cx, WRITE_BYTES_MAX)) {
-                        Ok(bytes) => Poll::Ready(Some(Ok(bytes))),
+                Self::Open { receiver, join, has_sent } => {
+                    // Programs wait for the welcome or the reply by skipping the first frame.
+                    let join = if *has_sent { *join } else { concat_runs };
+                    return match ready!(receiver.poll_take(cx, WRITE_BYTES_MAX, join)) {
+                        Ok(bytes) => {
+                            *has_sent = true;
+                            Poll::Ready(Some(Ok(bytes)))
+                        }
                         Err(reason) => {
                             *self = Self::Ended;
                             Poll::Ready(convert::status_of_ending(&reason).map(Err))

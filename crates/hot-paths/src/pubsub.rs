@@ -9,6 +9,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 use waxwing_base::history_rules::Keep;
 use waxwing_pubsub::batch::Head;
+use waxwing_pubsub::mailbox::concat_runs;
 use waxwing_pubsub::registry::{KeptPublish, Targets};
 use waxwing_pubsub::{Batch, Mailbox, Messages, MessagesBuilder, Origin, Registry, Resp, WebForm};
 
@@ -56,8 +57,8 @@ pub(super) fn publish() -> Box<dyn FnMut()> {
         };
         assert_eq!(delivery.mailboxes, MAILBOXES);
         for mailbox in &mailboxes {
-            assert!(black_box(mailbox.poll_take(&mut cx, 64 << 10)).is_ready());
-            assert!(mailbox.poll_take(&mut cx, 64 << 10).is_pending());
+            assert!(black_box(mailbox.poll_take(&mut cx, 64 << 10, concat_runs)).is_ready());
+            assert!(mailbox.poll_take(&mut cx, 64 << 10, concat_runs).is_pending());
         }
     })
 }
@@ -77,8 +78,8 @@ pub(super) fn publish_with_history() -> Box<dyn FnMut()> {
         };
         assert_eq!(delivery.mailboxes, MAILBOXES);
         for mailbox in &mailboxes {
-            assert!(black_box(mailbox.poll_take(&mut cx, 64 << 10)).is_ready());
-            assert!(mailbox.poll_take(&mut cx, 64 << 10).is_pending());
+            assert!(black_box(mailbox.poll_take(&mut cx, 64 << 10, concat_runs)).is_ready());
+            assert!(mailbox.poll_take(&mut cx, 64 << 10, concat_runs).is_pending());
         }
     })
 }

@@ -19,6 +19,7 @@ use waxwing_broker::{
 };
 use waxwing_front::request::EVENT_STREAM;
 use waxwing_presence::VisiblePresence;
+use waxwing_pubsub::mailbox::concat_runs;
 use waxwing_replicator::{Listed, Update, UpdateKind};
 use waxwing_runtime::log;
 
@@ -133,7 +134,7 @@ pub(super) async fn watch_presence(
     Ok(Box::pin(stream::poll_fn(move |cx| {
         // The closure owns both, so that they end with the stream.
         let _ = (&attachment, &permit);
-        receiver.poll_take(cx, WRITE_BYTES_MAX).map(Some)
+        receiver.poll_take(cx, WRITE_BYTES_MAX, concat_runs).map(Some)
     })))
 }
 

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use smallvec::SmallVec;
 use waxwing_base::types::{SessionId, Time};
@@ -31,7 +31,7 @@ use entry::run_of;
 use queue::{Awaited, QueueState, UNLIMITED};
 
 pub use behind::{Fill, Hole};
-pub use entry::{MailboxEntry, Marker};
+pub use entry::{JoinRuns, MailboxEntry, Marker, concat_runs};
 pub use unanswered::Unanswered;
 
 mod aside;
@@ -390,9 +390,14 @@ fn wake(waker: Option<Waker>) {
 }
 
 impl Mailbox {
-    /// Takes queued entries and joins them to one buffer of about `bytes_max` bytes. Returns `Err`
-    /// if the mailbox is closed and has no more entries.
-    pub fn poll_take(&self, cx: &mut Context<'_>, bytes_max: usize) -> Poll<Result<Bytes, Closed>> {
+    /// Takes queued entries as one buffer of about `bytes_max` bytes. `join` makes it, unless there
+    /// is only one entry. Returns `Err` if the mailbox is closed and has no more entries.
+    pub fn poll_take(
+        &self,
+        cx: &mut Context<'_>,
+        bytes_max: usize,
+        join: JoinRuns,
+    ) -> Poll<Result<Bytes, Closed>> {
         let mut taken = SmallVec::<[MailboxEntry; 16]>::new();
         {
             let mut state = self.state.lock();
@@ -413,9 +418,7 @@ impl Mailbox {
             return Poll::Ready(Ok(run_of(&taken[0])));
         }
         let runs: SmallVec<[Bytes; 16]> = taken.iter().map(run_of).collect();
-        let mut joined = BytesMut::with_capacity(runs.iter().map(Bytes::len).sum());
-        runs.iter().for_each(|run| joined.extend_from_slice(run));
-        Poll::Ready(Ok(joined.freeze()))
+        Poll::Ready(Ok(join(&runs)))
     }
 
     /// Passes about `bytes_max` bytes of entries to `take`. Links use it and call `register`

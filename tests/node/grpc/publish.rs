@@ -2,6 +2,7 @@
 
 use cluster_tests::grpc::{confirmed, names, pairs, publish, to};
 use cluster_tests::in_process::TestNode;
+use waxwing_proto::frames::{PREFIX_LEN, message_bytes};
 use waxwing_proto::v1;
 use waxwing_proto::v1::event::Kind as EventKind;
 use waxwing_proto::v1::request::Kind;
@@ -228,4 +229,35 @@ async fn client_subscribes_to_many_topics() {
     }
     client.send(vec![(0, publish("topic:19999:x", "there"))]).await;
     assert_eq!(client.messages(1).await, pairs(&[("topic:19999:x", "there")]));
+}
+
+#[tokio::test]
+async fn waiting_messages_share_few_frames() {
+    let node = TestNode::start().await;
+    let mut subscriber = node.session().await;
+    // The messages wait until the session has credit.
+    subscriber.send_one(0, Kind::Credit(0)).await;
+    subscriber.subscribe(&[], &["user:*"]).await;
+    let topics: Vec<String> = (0..1_000).map(|number| format!("user:{number}")).collect();
+    let mut publisher = node.session().await;
+    publisher
+        .send(topics.iter().map(|topic| (0, publish(topic, &"x".repeat(128)))).collect())
+        .await;
+    publisher.send_one(1, confirmed("last", "")).await;
+    publisher.reply().await;
+    subscriber.send_one(0, Kind::Credit(1_000)).await;
+
+    let (mut received, mut sizes) = (Vec::new(), Vec::new());
+    while received.len() < topics.len() {
+        let frame = subscriber.frame().await;
+        sizes.push(message_bytes(&frame).len() - PREFIX_LEN);
+        received.extend(frame.events.into_iter().filter_map(|event| match event.kind {
+            Some(EventKind::Batch(batch)) => Some(batch.topic),
+            _ => None,
+        }));
+    }
+    assert_eq!(received, topics);
+    // 190 kB need 12 frames, and each write of the node ends with one that is not full.
+    sizes.retain(|size| *size > 0);
+    assert!(sizes.len() <= 16 && sizes.iter().all(|size| *size <= 16 << 10), "{sizes:?}");
 }

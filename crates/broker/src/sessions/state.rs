@@ -14,7 +14,7 @@ use waxwing_base::types::{SessionId, Time, Topic};
 use waxwing_config::Limits;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_presence::Owner;
-use waxwing_pubsub::mailbox::{Closed, Mailbox, MailboxEntry};
+use waxwing_pubsub::mailbox::{Closed, JoinRuns, Mailbox, MailboxEntry};
 use waxwing_replicator::{Update, WatchId};
 use waxwing_runtime::supervise::Shutdown;
 
@@ -341,8 +341,9 @@ impl EventReceiver {
         &mut self,
         cx: &mut Context<'_>,
         bytes_max: usize,
+        join: JoinRuns,
     ) -> Poll<Result<Bytes, DisconnectReason>> {
-        match ready!(self.state.mailbox.poll_take(cx, bytes_max)) {
+        match ready!(self.state.mailbox.poll_take(cx, bytes_max, join)) {
             Ok(bytes) => Poll::Ready(Ok(bytes)),
             Err(closed) => Poll::Ready(Err(self.state.ended(&self.limits, closed))),
         }

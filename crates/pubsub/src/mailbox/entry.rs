@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use crate::history::Start;
 use crate::once::Durability;
@@ -86,6 +86,16 @@ impl MailboxEntry {
             Self::Gap(_) | Self::Event(_) | Self::InterestBarrier(_) | Self::Marker(_) => None,
         }
     }
+}
+
+/// Makes one buffer from encoded entries, each of which has one or more complete messages.
+pub type JoinRuns = fn(&[Bytes]) -> Bytes;
+
+/// A `JoinRuns` that leaves each message as it is.
+pub fn concat_runs(runs: &[Bytes]) -> Bytes {
+    let mut joined = BytesMut::with_capacity(runs.iter().map(Bytes::len).sum());
+    runs.iter().for_each(|run| joined.extend_from_slice(run));
+    joined.freeze()
 }
 
 /// The gRPC form of an entry.

@@ -130,7 +130,7 @@ proptest! {
                     pushed.push((topic, first));
                     mailbox.push(&batch(topic, first, payload), Time::from_millis(1));
                 }
-                Op::Take { most } => match mailbox.poll_take(&mut cx, most) {
+                Op::Take { most } => match mailbox.poll_take(&mut cx, most, concat_runs) {
                     Poll::Ready(Ok(run)) => {
                         let new = outs(events(&run));
                         if let Some(credit) = &mut credit {
@@ -180,7 +180,7 @@ proptest! {
             mailbox.answer(answer(), &request);
         }
         mailbox.add_credit(1_000_000);
-        while let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 50_000) {
+        while let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 50_000, concat_runs) {
             out.extend(outs(events(&run)));
         }
         let mut answers = 0;
@@ -234,7 +234,7 @@ fn full_mailbox_drops_newest_until_half_empty() {
         }
     }
     let mut out = Vec::new();
-    while let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 1_000) {
+    while let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 1_000, concat_runs) {
         out.extend(outs(events(&run)));
     }
     let kept = 100 - dropped;
@@ -254,13 +254,13 @@ fn stalled_receiver_no_longer_slows_publishers() {
     assert_eq!(push(0, 10), PushOutcome::Queued);
     assert_eq!(push(1, 20), PushOutcome::Slow);
     assert_eq!(push(2, 90), PushOutcome::Slow);
-    assert!(mailbox.poll_take(&mut cx, 1).is_ready());
+    assert!(mailbox.poll_take(&mut cx, 1, concat_runs).is_ready());
     assert_eq!(push(3, 150), PushOutcome::Slow, "the receiver has taken an entry");
-    assert!(mailbox.poll_take(&mut cx, 1).is_ready());
+    assert!(mailbox.poll_take(&mut cx, 1, concat_runs).is_ready());
     assert_eq!(push(4, 200), PushOutcome::Slow);
     assert!(matches!(push(5, 210), PushOutcome::Dropped));
-    assert!(mailbox.poll_take(&mut cx, 1).is_ready());
-    assert!(mailbox.poll_take(&mut cx, 1).is_ready());
+    assert!(mailbox.poll_take(&mut cx, 1, concat_runs).is_ready());
+    assert!(mailbox.poll_take(&mut cx, 1, concat_runs).is_ready());
     assert_eq!(push(6, 400), PushOutcome::Slow, "the receiver has taken an entry");
     let small = batch(0, 7, 10);
     assert_eq!(mailbox.push(&small, Time::from_millis(499)), PushOutcome::Slow);
@@ -286,10 +286,13 @@ fn mailbox_closes_when_receiver_stalls() {
     mailbox.close_if_stalled(Time::from_millis(131_000), limit);
     assert!(mailbox.is_closed());
     assert!(
-        matches!(mailbox.poll_take(&mut cx, 1_000), Poll::Ready(Ok(_))),
+        matches!(mailbox.poll_take(&mut cx, 1_000, concat_runs), Poll::Ready(Ok(_))),
         "queued entries can still be taken"
     );
-    assert!(matches!(mailbox.poll_take(&mut cx, 1_000), Poll::Ready(Err(Closed::Stalled))));
+    assert!(matches!(
+        mailbox.poll_take(&mut cx, 1_000, concat_runs),
+        Poll::Ready(Err(Closed::Stalled))
+    ));
 }
 
 #[test]
@@ -306,7 +309,9 @@ fn expired_messages_become_gap_in_their_place() {
     assert_eq!(mailbox.report().dropped, 0);
     mailbox.expire(Time::from_millis(31_001), age);
     mailbox.push(&batch(0, 5, 10), Time::from_millis(31_002));
-    let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 10_000) else { panic!("there is a gap") };
+    let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 10_000, concat_runs) else {
+        panic!("there is a gap")
+    };
     assert_eq!(
         outs(events(&run)),
         [Out::Missing("t0".to_owned(), 5), Out::Message("t0".to_owned(), 5)]
@@ -362,15 +367,15 @@ fn full_mailbox_without_credit_has_room_for_reply() {
     let mut room = std::pin::pin!(mailbox.room());
     assert!(!mailbox.push_event(answer()), "over its limit, with a reply in it");
     assert!(room.as_mut().poll(&mut Context::from_waker(&session)).is_pending());
-    let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 1) else {
+    let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 1, concat_runs) else {
         panic!("a reply needs no credit")
     };
     assert_eq!(outs(events(&run)), [Out::Answer]);
     assert_eq!(woken.0.load(Ordering::Relaxed), 1, "the session continues to read");
     assert!(room.as_mut().poll(&mut Context::from_waker(&session)).is_ready());
-    assert!(mailbox.poll_take(&mut cx, 1).is_pending(), "messages wait for credit");
+    assert!(mailbox.poll_take(&mut cx, 1, concat_runs).is_pending(), "messages wait for credit");
     mailbox.add_credit(1);
-    assert!(mailbox.poll_take(&mut cx, 1).is_ready());
+    assert!(mailbox.poll_take(&mut cx, 1, concat_runs).is_ready());
 }
 
 #[test]
@@ -391,7 +396,7 @@ fn gaps_respect_limit_and_keep_counts() {
     assert!(mailbox.report().bytes <= 10_000, "{:?}", mailbox.report());
     let mut missing = 0;
     let mut unknown = false;
-    while let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 50_000) {
+    while let Poll::Ready(Ok(run)) = mailbox.poll_take(&mut cx, 50_000, concat_runs) {
         for kind in events(&run) {
             let v1::event::Kind::Gap(gap) = kind else { panic!("only gaps were put in") };
             missing += gap.missing.unwrap_or(0);
@@ -608,7 +613,10 @@ fn end_wakes_sleeping_writer_once() {
     let waker = Waker::from(wakes.clone());
     let mut cx = Context::from_waker(&waker);
     assert!(mailbox.poll_closed(&cx).is_pending(), "the socket accepts nothing");
-    assert!(mailbox.poll_take(&mut cx, 1_000).is_pending(), "the socket accepts data again");
+    assert!(
+        mailbox.poll_take(&mut cx, 1_000, concat_runs).is_pending(),
+        "the socket accepts data again"
+    );
     mailbox.close(Closed::Stalled);
     assert_eq!(wakes.0.load(Ordering::Relaxed), 1);
 }
