@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+import dataclasses
+import pickle
+from datetime import timezone
+
 import pytest
 
 from waxwing_client import _proto as pb
 from waxwing_client._pattern import matches
 from waxwing_client.events import Changed, Joined, Left
+from waxwing_client.model import Message
 from waxwing_client.session.duplicates import Duplicates
+from waxwing_client.session.frame import encode_frame
 from waxwing_client.session.positions import Positions, before
 from waxwing_client.session.roster import Roster
+from waxwing_client.session.topics import to_messages
 
 
 @pytest.mark.parametrize(
@@ -78,13 +85,29 @@ def test_position_before_messages_has_the_previous_number(first: str, expected: 
     assert before(ids, f"{ids[1]}.{other}") == f"{start}{expected}.{other}"
 
 
+@pytest.mark.parametrize("id", [0, 1, 127, 128, 2**40])
+@pytest.mark.parametrize("size", [0, 120, 128, 20_000])
+def test_protobuf_reads_frame_of_publish(id: int, size: int) -> None:
+    publish = pb.PublishRequest(payload=bytes(size))
+    frame = pb.ClientFrame.FromString(encode_frame(id, {"publish": publish}))
+    assert frame == pb.ClientFrame(requests=[pb.Request(id=id, publish=publish)])
+
+
+def test_received_message_equals_constructed_one() -> None:
+    raw = pb.Message(id="i", event="e", payload=b"p", headers={"a": "b"})
+    raw.time.FromMilliseconds(1_763_000_000_123)
+    [received] = to_messages(pb.Batch(topic="t", messages=[raw]))
+    expected = Message("t", b"p", "e", "i", raw.time.ToDatetime(timezone.utc), {"a": "b"})
+    assert (received, repr(received), vars(received)) == (expected, repr(expected), vars(expected))
+    assert pickle.loads(pickle.dumps(received)) == dataclasses.replace(received) == expected
+
+
 def test_repeated_messages_are_removed_until_node_restarts() -> None:
     duplicates = Duplicates()
 
     def numbers(start: str, *sent: int) -> list[int]:
-        messages = [pb.Message(id=message_id(start, number), seq=number) for number in sent]
-        batch = pb.Batch(topic="t", origin="a", messages=messages)
-        return [message.seq for message in duplicates.remove(batch)]
+        messages = [Message("t", bytes([it]), id=message_id(start, it)) for it in sent]
+        return [message.data[0] for message in duplicates.remove("a", messages)]
 
     assert numbers("A", 1, 2) == [1, 2]
     assert numbers("A", 1, 2, 3) == [3]

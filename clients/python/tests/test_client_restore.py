@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
@@ -105,3 +106,14 @@ async def test_watch_follows_the_repeated_track() -> None:
     requests = await answer(new, error=pb.Error(code="not_tracked")) + await answer(new)
     assert [it.WhichOneof("kind") for it in requests] == ["update", "track", "watch"]
     await another_room
+
+
+@scenario
+async def test_each_request_fails_at_its_own_deadline() -> None:
+    stream = Attachment(ADDRESS, Settings((ADDRESS,)), Mock(), Mock(), Mock())
+    last, *early = (stream.ask(None, time.monotonic() + it, credit=1) for it in (600, 0.2, 0.01))
+    for request in early:
+        with pytest.raises(asyncio.TimeoutError):
+            await request
+    await answer(stream)
+    assert (await last).id == 1

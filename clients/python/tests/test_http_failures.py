@@ -57,6 +57,21 @@ def node_error(status: int, code: str) -> bytes:
     return response(status, json.dumps({"error": {"code": code, "message": code, "hint": ""}}))
 
 
+@pytest.mark.parametrize(
+    "rest",
+    [
+        b'content-length: 10\r\n\r\n{"id":"a"}',
+        b'Content-Length: 10\r\n\r\n{"id":"a"}',
+        b'content-length: 10\r\nconnection: close\r\n\r\n{"id":"a"}',
+        b'content-length: 3\r\ntransfer-encoding: chunked\r\n\r\na\r\n{"id":"a"}\r\n0\r\n\r\n',
+        b'server: proxy\r\n\r\n{"id":"a"}',
+    ],
+)
+def test_each_form_of_answer_is_read(rest: bytes) -> None:
+    with server(b"HTTP/1.1 200 OK\r\n" + rest) as (address, _), Http(address) as http:
+        assert http.publish("t", "").id == "a"
+
+
 HAPROXY = response(503, "<h1>503 Service Unavailable</h1>\nNo server is available to handle this")
 
 

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import queue
-import selectors
+import re
+import select
 import socket
 import ssl
 import threading
 import time
 from dataclasses import dataclass
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPMessage, HTTPResponse
 from typing import Any
 from urllib.parse import urlsplit
 
 from ._files import FromFiles
 from .errors import SettingError
+
+#: The head of a node's usual answer.
+_USUAL_HEAD = re.compile(rb"HTTP/1\.1 200 OK\r\n((?:[a-z-]+: [ -~]*\r\n)+)\r\n")
 
 
 class SilentError(TimeoutError):
@@ -50,8 +54,29 @@ class Address:
         return f"http{'s' if self.secure else ''}://{host}:{self.port}{self.path}"
 
 
+class _Response(HTTPResponse):
+    """Reads a usual head without the module `email`, which would take a third of a publish."""
+
+    def begin(self) -> None:
+        head = _USUAL_HEAD.match(self.fp.peek())
+        lines = head[1].decode().splitlines() if head else []
+        fields = dict(line.split(": ", 1) for line in lines)
+        length = fields.get("content-length", "")
+        if not head or not length.isdigit() or fields.keys() & {"connection", "transfer-encoding"}:
+            return super().begin()
+        self.fp.read(head.end())
+        self.version, self.reason = 11, "OK"
+        self.status = self.code = 200
+        self.length, self.chunked, self.will_close = int(length), False, False
+        self.headers = self.msg = HTTPMessage()
+        for name, value in fields.items():
+            self.headers.set_raw(name, value)
+
+
 class Connection(HTTPConnection):
     """An HTTP connection that connects within its timeout, also if a name has many addresses."""
+
+    response_class = _Response
 
     def __init__(self, address: Address, tls: FromFiles[ssl.SSLContext] | None) -> None:
         super().__init__(address.host, address.port)
@@ -92,9 +117,15 @@ class Connection(HTTPConnection):
         """Whether the node has kept the connection open, so that a request can use it again."""
         if not self.sock or time.monotonic() - self._used > idle_max:
             return False
-        with selectors.DefaultSelector() as selector:
-            selector.register(self.sock, selectors.EVENT_READ)
-            return not selector.select(0)  # readable without a request: the node has closed it
+        return not _is_readable(self.sock)  # without a request: the node has closed it
+
+
+def _is_readable(sock: socket.socket) -> bool:
+    if not hasattr(select, "poll"):  # Windows. Elsewhere, `select` refuses high descriptors.
+        return bool(select.select([sock], [], [], 0)[0])
+    poll = select.poll()
+    poll.register(sock, select.POLLIN)
+    return bool(poll.poll(0))
 
 
 def _start_tls(sock: socket.socket, tls: ssl.SSLContext, host: str) -> ssl.SSLSocket:

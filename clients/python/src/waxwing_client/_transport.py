@@ -262,9 +262,11 @@ class Transport:
 
     def _connection(self, address: Address) -> Connection:
         connections = self._connections()
-        if address in connections and not connections[address].is_usable(_IDLE_SECONDS_MAX):
-            self._close(address)
-        return connections.setdefault(address, Connection(address, self._tls))
+        if (known := connections.get(address)) and known.is_usable(_IDLE_SECONDS_MAX):
+            return known
+        self._close(address)
+        connection = connections[address] = Connection(address, self._tls)
+        return connection
 
     def _close(self, address: Address) -> None:
         connection = self._connections().pop(address, None)

@@ -22,7 +22,7 @@ from ._reply import RequestHandler
 from ._trace import trace_header
 from .group import GroupSubscription, Service
 from .lease import Lease
-from .model import Identifier, Message, Person, Published, encode, identifier
+from .model import Identifier, Message, Person, Published, encode, from_fields, identifier
 from .room import Room, Tracked
 from .session.calls import Calls
 from .session.member import Member
@@ -34,6 +34,8 @@ from .session.settings import Settings, read_settings
 from .subscription import Subscription
 
 Confirm = Literal["none", "node", "cluster"]
+_CONFIRMS = {"none": pb.CONFIRM_NONE, "node": pb.CONFIRM_NODE, "cluster": pb.CONFIRM_CLUSTER}
+_UNCONFIRMED = Published("")
 
 
 def connect(
@@ -153,20 +155,22 @@ class Client(AsyncResource):
             payload=encode(data),
             event=event,
             headers={**trace, **(headers or {})} if (trace := trace_header()) else headers,
-            confirm=f"CONFIRM_{confirm.upper()}",
+            confirm=_CONFIRMS[confirm.lower()],
             once=once_key(once),
             exclude_self=exclude_self,
         )
-        reply = await self._session.publish(request)
-        return Published(
-            reply.id,
-            reply.subscriptions,
-            reply.members,
-            reply.unknown,
-            reply.copies,
-            reply.stored,
-            reply.repeated,
-        )
+        if (reply := await self._session.publish(request)) is None:
+            return _UNCONFIRMED
+        fields = {
+            "id": reply.id,
+            "subscriptions": reply.subscriptions,
+            "members": reply.members,
+            "unknown": reply.unknown,
+            "copies": reply.copies,
+            "stored": reply.stored,
+            "repeated": reply.repeated,
+        }
+        return from_fields(Published, fields)
 
     async def flush(self) -> None:
         """Wait until a node has all earlier publishes, also those with `confirm="none"`.

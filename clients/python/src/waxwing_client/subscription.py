@@ -7,7 +7,7 @@ import re
 import traceback
 import weakref
 from collections import deque
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _proto as pb
 from .errors import NoNodeError, WaxwingError
@@ -17,7 +17,7 @@ from .session.positions import Positions, before
 from .session.queue import Event, Overflow, Position, Queue
 from .session.resource import AsyncResource
 from .session.timeout import wait_for
-from .session.topics import to_message
+from .session.topics import to_messages
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -37,14 +37,11 @@ class _Inlet:
     It is weak if only a loop has opened the stream, because `async for` closes nothing at its end.
     """
 
-    def __init__(self, stream: EventStream[Any]) -> None:
+    def __init__(self, stream: EventStream[Any], queue: Queue) -> None:
         self.topics, self.patterns = stream.topics, stream.patterns
+        self.put = queue.put
         self.kept: object = None
         self._stream = weakref.ref(stream)
-
-    def put(self, event: Event) -> None:
-        if stream := self._stream():
-            stream.put(event)
 
     def set_position(self, topic: str, position: str) -> None:
         if stream := self._stream():
@@ -74,8 +71,8 @@ class EventStream(AsyncResource, Generic[EventT]):
         self.topics, self.patterns = topics, patterns
         self._session, self._calls = session, calls
         self._queue = Queue()
-        self._inlet: _Inlet = _Inlet(self)
-        self._is_open = self._is_closed = False
+        self._inlet: _Inlet = _Inlet(self, self._queue)
+        self._is_open = self._has_begun = self._is_closed = False
         #: Topics whose history comes next, with the position where it begins.
         self._behind: dict[str, str] = {}
         #: Topics whose first page has not come while the stream opened.
@@ -138,37 +135,39 @@ class EventStream(AsyncResource, Generic[EventT]):
         return self
 
     async def __anext__(self) -> EventT:
+        self._session.check_caller()
         try:
-            return await self._next()
+            if not self._has_begun and not self._is_closed:
+                await self._open()
+                self._has_begun = True
+            while (event := self._take()) is None:
+                await (self._catch_up() if self._behind else self._queue.news(self._session.loop))
         except asyncio.CancelledError as error:
             # A cancelled task keeps its error, whose frames must not keep the stream open.
             del self
             traceback.clear_frames(error.__traceback__)
             raise
+        return event  # type: ignore[return-value]  # A subclass receives only its own events.
 
-    async def _next(self) -> EventT:
-        self._session.check_caller()
-        if not self._is_closed:
-            await self._open()
+    def _take(self) -> Event | None:
+        """Return the next event. None: the queue is empty, or a page of history comes first."""
         while True:
-            event: Event | Position | Overflow
+            event: Event | Position | Overflow | None
             if self._page:
                 event = self._page.popleft()
-            elif self._behind:
-                await self._catch_up()
+            elif self._behind or (event := self._queue.take()) is None:
+                return None
+            elif isinstance(event, Message) and self._history.has(event.topic, event.id):
                 continue
-            else:
-                event = await self._queue.get()
-                if isinstance(event, Message) and self._history.has(event.topic, event.id):
-                    continue
+            if isinstance(event, Message):
+                self._positions.receive(event.topic, event.id)
+                return event
             if isinstance(event, Position):
                 self._positions.set(event.topic, event.position)
             elif isinstance(event, Overflow):
                 self._on_overflow(event)
             else:
-                if isinstance(event, Message):
-                    self._positions.receive(event.topic, event.id)
-                return cast(EventT, event)
+                return event
 
     async def _catch_up(self) -> None:
         topic, since = next(iter(self._behind.items()))
@@ -196,7 +195,7 @@ class EventStream(AsyncResource, Generic[EventT]):
             return
         if not page.recovered:
             self._page.append(Gap((topic,), page.reason))
-        messages = [to_message(topic, raw) for part in page.batches for raw in part.messages]
+        messages = [message for batch in page.batches for message in to_messages(batch)]
         begin = before((message.id for message in messages), page.position)
         self._page += [Position(topic, begin), *messages, Position(topic, page.position)]
         if page.more:

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import math
+import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from grpc import RpcError, aio
@@ -14,7 +17,7 @@ from grpc import RpcError, aio
 from .. import _proto as pb
 from ..errors import NoNodeError, WaxwingError
 from .channel import connected, open_channel, refused, status_error
-from .frame import DEFAULT_MAX, reported_max, too_large
+from .frame import DEFAULT_MAX, encode_frame, reported_max, too_large
 from .resource import finish
 from .settings import Settings
 from .timeout import wait_for
@@ -26,6 +29,8 @@ FLUSH_MAX = 60.0
 _IDLE_CHECK = 2.0
 #: One request with a reply follows this many that request none, or the first after this time.
 _CONFIRM_EVERY, _CONFIRM_SECONDS = 256, 0.5
+#: Least seconds between two searches for requests that are past their deadline.
+_EXPIRY_STEP = 0.05
 #: Stands in the queue for the id of a message that requests no reply.
 _ONE_WAY = -1
 #: Bytes of requests that share a frame.
@@ -48,7 +53,7 @@ class Interrupted(Exception):
         self.was_sent = was_sent
 
 
-@dataclass
+@dataclass(slots=True)
 class _Pending:
     """A request without an answer."""
 
@@ -57,6 +62,8 @@ class _Pending:
     is_publish: bool
     #: The number of earlier messages that request no reply.
     one_way: int
+    #: By `time.monotonic`.
+    deadline: float
     was_sent: bool = False
     is_restoring: bool = False
 
@@ -94,7 +101,8 @@ class Attachment:
         self._on_refusal = on_refusal
         self._channel: aio.Channel | None = open_channel(address, settings.tls)
         self._frame_max = DEFAULT_MAX
-        self._welcome: asyncio.Future[pb.Welcome] = asyncio.get_running_loop().create_future()
+        self._loop = asyncio.get_running_loop()
+        self._welcome: asyncio.Future[pb.Welcome] = self._loop.create_future()
         self._tasks: list[asyncio.Task[None]] = []
         self._ids = 0
         #: Messages that request no reply, and how many of them the node certainly has.
@@ -108,6 +116,9 @@ class Attachment:
         self._has_successor = False
         self._is_quiet = False
         self._pending: dict[int, _Pending] = {}
+        #: One timer serves all deadlines. It ends at `_next_expiry`.
+        self._expiry_timer: asyncio.TimerHandle | None = None
+        self._next_expiry = math.inf
         self._queue: deque[tuple[int, bytes]] = deque()
         self._queued = 0
         self._has_requests, self._has_space = asyncio.Event(), asyncio.Event()
@@ -145,24 +156,48 @@ class Attachment:
             raise refused(refusal.result().error)
         raise self.failure or NoNodeError("no answer in time", code="no_node")
 
-    def ask(self, handler: Handler | None = None, **kind: Any) -> asyncio.Future[pb.Reply]:
-        """Send a request. The future raises `Interrupted` if the stream ends before the answer."""
+    def ask(
+        self, handler: Handler | None = None, deadline: float = math.inf, **kind: Any
+    ) -> asyncio.Future[pb.Reply]:
+        """Send a request.
+
+        The future raises `Interrupted` if the stream ends before the answer, and
+        `asyncio.TimeoutError` after `deadline`, a value of `time.monotonic`.
+        """
         self._ids += 1
-        answer: asyncio.Future[pb.Reply] = asyncio.get_running_loop().create_future()
-        # asyncio logs errors that no caller has read.
-        answer.add_done_callback(lambda answer: answer.cancelled() or answer.exception())
+        answer: asyncio.Future[pb.Reply] = asyncio.Future(loop=self._loop)
+        pending = _Pending(answer, handler, "publish" in kind, self._one_way, deadline)
         if self.ended.is_set():
-            answer.set_exception(Interrupted(was_sent=False))
+            _interrupt(pending)
             return answer
-        self._pending[self._ids] = _Pending(answer, handler, "publish" in kind, self._one_way)
+        self._pending[self._ids] = pending
+        if deadline < self._next_expiry:
+            self._set_expiry(deadline)
         if "call" in kind:  # Its reply may never come.
             id = self._ids
             answer.add_done_callback(lambda _: self._pending.pop(id, None))
-        if error := self._enqueue(self._ids, _frame(id=self._ids, **kind)):
+        if error := self._enqueue(self._ids, encode_frame(self._ids, kind)):
             self._pending[self._ids].one_way = 0  # This reply confirms nothing.
             # Like a node's refusal, this reaches the handler after the caller has continued.
-            answer.get_loop().call_soon(self._on_reply, pb.Reply(id=self._ids, error=error))
+            self._loop.call_soon(self._on_reply, pb.Reply(id=self._ids, error=error))
         return answer
+
+    def _set_expiry(self, at: float) -> None:
+        if self._expiry_timer:
+            self._expiry_timer.cancel()
+        self._expiry_timer, self._next_expiry = None, at
+        if at < math.inf:
+            self._expiry_timer = self._loop.call_later(at - time.monotonic(), self._expire)
+
+    def _expire(self) -> None:
+        """Fail the requests that are past their deadline. Late replies still reach handlers."""
+        now, earliest = time.monotonic(), math.inf
+        for pending in self._pending.values():
+            if pending.deadline <= now:
+                _fail(pending, asyncio.TimeoutError())
+            else:
+                earliest = min(earliest, pending.deadline)
+        self._set_expiry(max(earliest, now + _EXPIRY_STEP))
 
     def restore(self, handler: Handler | None = None, **kind: Any) -> None:
         """Send a request that restores the session."""
@@ -172,7 +207,7 @@ class Attachment:
     def tell(self, **kind: Any) -> None:
         """Send a request that needs no answer. Raise WaxwingError if it is too large."""
         is_message = "publish" in kind or "respond" in kind
-        if error := self._enqueue(_ONE_WAY if is_message else 0, _frame(**kind)):
+        if error := self._enqueue(_ONE_WAY if is_message else 0, encode_frame(0, kind)):
             raise refused(error)
 
     def ping(self) -> asyncio.Future[pb.Reply]:
@@ -209,7 +244,7 @@ class Attachment:
         if self._one_way % _CONFIRM_EVERY == 0:
             self.ping()
         elif not self._confirm_timer:
-            self._confirm_timer = asyncio.get_running_loop().call_later(_CONFIRM_SECONDS, self.ping)
+            self._confirm_timer = self._loop.call_later(_CONFIRM_SECONDS, self.ping)
 
     def _stop_confirm_timer(self) -> None:
         if self._confirm_timer:
@@ -305,11 +340,12 @@ class Attachment:
         """Queue a request, or return why the node can't read it."""
         if len(data) > self._frame_max:
             return too_large(data, self._frame_max)
+        if not self._queue:
+            self._has_requests.set()
         self._queue.append((id, data))
         self._queued += len(data)
         if self._queued > _QUEUE_MAX:
             self._has_space.clear()
-        self._has_requests.set()
         if id == _ONE_WAY:
             self._count_message()
         return None
@@ -359,7 +395,7 @@ class Attachment:
                 self._is_quiet = False
                 if self._held is not None:
                     await self._hold(frame)
-                for event in frame.events:
+                for event in frame.events[:]:
                     self._on_event(event)
             self.failure = None
             if self._is_last and not self._unsent() and not self._is_ignored:
@@ -389,7 +425,10 @@ class Attachment:
             self.endpoints = list(event.go_away.endpoints)
             self.must_leave.set()
         elif kind != "presence" or not self._has_successor:
-            self._in_order(lambda: self._receive(event))
+            if self._held is None:
+                self._receive(event)
+            else:
+                self._held.append(partial(self._receive, event))
 
     def _on_reply(self, reply: pb.Reply) -> None:
         pending = self._pending.pop(reply.id, None)
@@ -401,7 +440,7 @@ class Attachment:
             return
         if not self._is_ignored:
             self._confirmed = max(self._confirmed, pending.one_way)
-        if reply.error.code == "superseded":
+        if reply.HasField("error") and reply.error.code == "superseded":
             # The node has ignored the request, because another node has the session.
             pending.was_sent = False
             return _interrupt(pending)
@@ -422,6 +461,7 @@ class Attachment:
             return
         self.ended.set()
         self._stop_confirm_timer()
+        self._set_expiry(math.inf)
         self.must_leave.set()
         self._has_space.set()
         pending, self._pending = self._pending, {}
@@ -430,10 +470,11 @@ class Attachment:
         self._on_end(self)
 
 
-def _frame(**request: Any) -> bytes:
-    return pb.ClientFrame(requests=[pb.Request(**request)]).SerializeToString()
-
-
 def _interrupt(pending: _Pending) -> None:
+    _fail(pending, Interrupted(pending.was_sent))
+
+
+def _fail(pending: _Pending, error: Exception) -> None:
     if not pending.answer.done():
-        pending.answer.set_exception(Interrupted(pending.was_sent))
+        pending.answer.set_exception(error)
+        pending.answer.exception()  # asyncio logs errors that no caller has read.

@@ -7,7 +7,7 @@ restarts. So all ids up to the last received one are duplicates.
 
 from __future__ import annotations
 
-from .. import _proto as pb
+from ..model import Message
 
 #: Length of the id prefix that holds a node's incarnation, which changes when the node restarts.
 _INCARNATION = 13
@@ -23,17 +23,17 @@ class Duplicates:
         self._young: dict[str, dict[str, str]] = {}
         self._old: dict[str, dict[str, str]] = {}
 
-    def remove(self, batch: pb.Batch) -> list[pb.Message]:
-        """Return the messages of the batch that are new, and remember them."""
-        messages = list(batch.messages)
+    def remove(self, origin: str, messages: list[Message]) -> list[Message]:
+        """Return the messages of a batch that are new, and remember them."""
         if not messages:
             return messages
-        incarnations = self._young.get(batch.topic)
+        topic = messages[0].topic
+        incarnations = self._young.get(topic)
         if incarnations is None:
             if len(self._young) >= _TOPICS_MAX:
                 self._old, self._young = self._young, {}
-            incarnations = self._young[batch.topic] = self._old.pop(batch.topic, {})
-        incarnation = messages[0].id[:_INCARNATION] + batch.origin
+            incarnations = self._young[topic] = self._old.pop(topic, {})
+        incarnation = messages[0].id[:_INCARNATION] + origin
         last = incarnations.get(incarnation, "")
         if messages[0].id <= last:
             messages = [message for message in messages if message.id > last]

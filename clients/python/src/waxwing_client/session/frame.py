@@ -1,16 +1,40 @@
-"""The size of the gRPC messages that a node accepts.
+"""Encodes requests as frames, and checks their size.
 
-A larger one ends the stream with all its subscriptions, so the client refuses it without sending.
+Too large a frame would end the stream with all its subscriptions, so the client does not send it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import lru_cache
+from typing import Any
 
 from .. import _proto as pb
 
 #: The largest value of `limits.frame`, for nodes that do not report theirs.
 DEFAULT_MAX = 64 << 20
+
+
+def encode_frame(id: int, kind: dict[str, Any]) -> bytes:
+    """Return a `ClientFrame` with one request. `kind` has the other fields of the `Request`."""
+    if "publish" not in kind:
+        return pb.ClientFrame(requests=[pb.Request(id=id, **kind)]).SerializeToString()
+    # The same as above, where protobuf would copy the publish twice.
+    publish = kind["publish"].SerializeToString()
+    request = b"\x08%b\x2a%b%b" % (_varint(id), _length(len(publish)), publish)
+    return b"\x0a%b%b" % (_length(len(request)), request)
+
+
+def _varint(number: int) -> bytes:
+    digits = []
+    while number >= 0x80:
+        digits.append(number & 0x7F | 0x80)
+        number >>= 7
+    digits.append(number)
+    return bytes(digits)
+
+
+_length = lru_cache(maxsize=1_024)(_varint)
 
 
 def reported_max(headers: Iterable[tuple[str, str | bytes]]) -> int:

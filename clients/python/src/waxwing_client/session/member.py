@@ -28,7 +28,7 @@ from .resource import spawn
 from .session import Session
 from .streams import accepted, back_off, open_stream
 from .timeout import wait_for
-from .topics import to_message
+from .topics import to_messages
 
 log = logging.getLogger("waxwing_client")
 
@@ -298,9 +298,10 @@ class Member:
         return stream
 
     def _receive(self, stream: Attachment, event: pb.Event) -> None:
-        for raw in event.batch.messages:
-            self._put(to_message(event.batch.topic, raw), stream)
-        self._renew(stream, received=len(event.batch.messages))
+        messages = to_messages(event.batch)
+        for message in messages:
+            self._put(message, stream)
+        self._renew(stream, received=len(messages))
         if event.HasField("gap"):
             gap = event.gap
             reason = pb.Gap.Reason.Name(gap.reason).lower()

@@ -43,7 +43,8 @@ class Positions:
 
     def has(self, topic: str, id: str) -> bool:
         """Whether the position covers this message."""
-        return id <= self._topics.get(topic, {}).get(id[:_START], "")
+        known = self._topics.get(topic)
+        return known is not None and id <= known.get(id[:_START], "")
 
     def remove(self, topic: str) -> None:
         self._topics.pop(topic, None)

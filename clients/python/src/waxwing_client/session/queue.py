@@ -55,7 +55,7 @@ class Queue:
         self._events: deque[Event | Position] = deque()
         self._bytes = 0
         self._overflow: Overflow | None = None
-        self._has_news = asyncio.Event()
+        self._readers: list[asyncio.Future[None]] = []
         self._is_ended = False
         self._error: WaxwingError | None = None
 
@@ -73,13 +73,13 @@ class Queue:
             return
         self._events.append(event)
         self._bytes += size
-        self._has_news.set()
+        self._wake()
 
     def put_position(self, position: Position) -> None:
         """Add a position. It may be left out, because a later one replaces it."""
         if not self._overflow and len(self._events) < EVENTS_MAX:
             self._events.append(position)
-            self._has_news.set()
+            self._wake()
 
     def drop_positions(self, topic: str) -> None:
         """Remove the positions of a topic."""
@@ -90,21 +90,30 @@ class Queue:
         """Let the reader take what is left, and then stop."""
         if not self._is_ended:
             self._is_ended, self._error = True, error
-            self._has_news.set()
+            self._wake()
 
-    async def get(self) -> Event | Position | Overflow:
-        """Return the next event. Raise StopAsyncIteration or the error at the end."""
-        while not self._events:
-            if overflow := self._overflow:
-                self._overflow = None
-                return overflow
-            if self._is_ended:
-                if self._error:
-                    raise self._error
-                raise StopAsyncIteration
-            self._has_news.clear()
-            await self._has_news.wait()
-        event = self._events.popleft()
-        if isinstance(event, Message):
-            self._bytes -= len(event.data)
-        return event
+    def take(self) -> Event | Position | Overflow | None:
+        """Return the next event or None. Raise StopAsyncIteration or the error at the end."""
+        if self._events:
+            event = self._events.popleft()
+            if isinstance(event, Message):
+                self._bytes -= len(event.data)
+            return event
+        if self._is_ended and not self._overflow:
+            raise self._error or StopAsyncIteration
+        overflow, self._overflow = self._overflow, None
+        return overflow
+
+    def news(self, loop: asyncio.AbstractEventLoop | None) -> asyncio.Future[None]:
+        """Return a future that ends with the next event. It costs less than an `asyncio.Event`."""
+        if self._readers:
+            self._readers = [reader for reader in self._readers if not reader.cancelled()]
+        reader: asyncio.Future[None] = asyncio.Future(loop=loop)
+        self._readers.append(reader)
+        return reader
+
+    def _wake(self) -> None:
+        for reader in self._readers:
+            if not reader.cancelled():
+                reader.set_result(None)
+        self._readers.clear()

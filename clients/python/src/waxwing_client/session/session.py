@@ -13,6 +13,7 @@ import logging
 import random
 import time
 from collections.abc import Callable, Coroutine, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _proto as pb
@@ -71,6 +72,8 @@ class Session:
         self._has_sender = asyncio.Event()
         self._handshake = asyncio.Lock()
         self._runner: asyncio.Task[None] | None = None
+        #: The event loop of the runner.
+        self.loop: asyncio.AbstractEventLoop | None = None
         self._is_closed = False
         self._failures: dict[str, WaxwingError] = {}
         self._warning: asyncio.TimerHandle | None = None
@@ -97,6 +100,7 @@ class Session:
             else:
                 self._current.deliver()
                 self._runner = asyncio.create_task(self._run(self._current))
+                self.loop = self._runner.get_loop()
                 return
         raise await explain(self._failures, self.settings)
 
@@ -131,7 +135,7 @@ class Session:
     def check_caller(self) -> None:
         """Refuse a call from a forked process, or from another event loop."""
         refuse_if_forked()
-        if self._runner and self._runner.get_loop() is not asyncio.get_running_loop():
+        if self.loop and self.loop is not asyncio.get_running_loop():
             raise WaxwingError(
                 "the client was connected in another event loop",
                 code="other_loop",
@@ -140,7 +144,7 @@ class Session:
 
     def hand_over(self, call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Future[T] | None:
         """Start a call in the client's event loop, if that runs in another thread."""
-        loop = self._runner and self._runner.get_loop()
+        loop = self.loop
         if not loop or loop is asyncio.get_running_loop() or not loop.is_running() or is_forked():
             return None
         return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(call(), loop))
@@ -189,7 +193,7 @@ class Session:
             if not is_current():
                 return pb.Reply()
             try:
-                reply = await wait_for(sender.ask(handler, **kind), end - time.monotonic())
+                reply = await sender.ask(handler, end, **kind)
             except Interrupted:
                 await asyncio.sleep(0.02)
             except asyncio.TimeoutError:
@@ -199,10 +203,13 @@ class Session:
                     raise refused(reply.error)
                 return reply
 
-    async def publish(self, request: pb.PublishRequest) -> pb.PublishResponse:
-        """Publish a message. It is sent twice only if it has a key."""
-        if elsewhere := self.hand_over(lambda: self.publish(request)):
-            return await elsewhere
+    async def publish(self, request: pb.PublishRequest) -> pb.PublishResponse | None:
+        """Publish a message, and return its confirmation. It is sent twice only with a key."""
+        # Before Python 3.12, each `get_running_loop` is a system call.
+        if self.loop is not asyncio.get_running_loop() or is_forked():
+            if elsewhere := self.hand_over(partial(self.publish, request)):
+                return await elsewhere
+            self.check_open()
         number, failure = self._flushes.begin_publish(), None
         try:
             if request.once:
@@ -232,7 +239,7 @@ class Session:
             for attachment in filter(None, dict.fromkeys((self._current, newest))):
                 await attachment.confirm()
 
-    async def _publish_once(self, request: pb.PublishRequest) -> pb.PublishResponse:
+    async def _publish_once(self, request: pb.PublishRequest) -> pb.PublishResponse | None:
         if request.confirm == pb.CONFIRM_NONE:
             request.confirm = pb.CONFIRM_NODE
         end = time.monotonic() + min(self.settings.timeout, ONCE_SECONDS)
@@ -249,21 +256,24 @@ class Session:
                     raise unknown or error from None
             await asyncio.sleep(pause)
 
-    async def _publish(self, request: pb.PublishRequest, end: float) -> pb.PublishResponse:
+    async def _publish(self, request: pb.PublishRequest, end: float) -> pb.PublishResponse | None:
         unknown = "the message may or may not have been published"
         while True:
-            sender = await self._ready(end)
-            try:
-                await sender.wait_for_space(end - time.monotonic())
-            except asyncio.TimeoutError:
-                raise self._timed_out() from None
-            if sender is not self._sender:
-                continue
+            sender = self._sender
+            if not sender or self._is_closed:
+                sender = await self._ready(end)
+            if not sender.has_space:
+                try:
+                    await sender.wait_for_space(end - time.monotonic())
+                except asyncio.TimeoutError:
+                    raise self._timed_out() from None
+                if sender is not self._sender:
+                    continue
             if request.confirm == pb.CONFIRM_NONE:
                 sender.tell(publish=request)
-                return pb.PublishResponse()
+                return None
             try:
-                reply = await wait_for(sender.ask(publish=request), end - time.monotonic())
+                reply = await sender.ask(None, end, publish=request)
             except Interrupted as interrupted:
                 if interrupted.was_sent:
                     text = f"the connection broke: {unknown}"

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from datetime import timezone
+from datetime import datetime, timedelta, timezone
+from functools import lru_cache
 from typing import TYPE_CHECKING, Protocol
 
 from .. import _proto as pb
 from .._pattern import matches
 from ..errors import WaxwingError
 from ..events import Gap
-from ..model import Message
+from ..model import Message, from_fields
 from .attachment import Action, Attachment
 from .channel import refused
 from .duplicates import Duplicates
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 _NAMES_MAX = 1_000
 _BYTES_MAX = 64 << 10
 _ROUTES_MAX = 10_000
+_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 
 
 class Subscriber(Protocol):
@@ -211,14 +213,13 @@ class Topics:
 
     def receive(self, batch: pb.Batch) -> None:
         """Pass messages on to the subscriptions."""
-        messages = self._duplicates.remove(batch)
+        messages = self._duplicates.remove(batch.origin, to_messages(batch))
         if not messages:
             return
-        self._positions.receive(batch.topic, messages[-1].id)
-        subscribers = self._subscribers(batch.topic)
-        for raw in messages:
-            message = to_message(batch.topic, raw)
-            for subscriber in subscribers:
+        topic = messages[0].topic
+        self._positions.receive(topic, messages[-1].id)
+        for subscriber in self._subscribers(topic):
+            for message in messages:
                 subscriber.put(message)
 
     def set_position(self, topic: str, position: str) -> None:
@@ -267,7 +268,24 @@ class Topics:
         return list(dict.fromkeys(one for name in names for one in name.subscribers))
 
 
-def to_message(topic: str, raw: pb.Message) -> Message:
-    """Return a message as the application receives it."""
-    time = raw.time.ToDatetime(timezone.utc)
-    return Message(topic, raw.payload, raw.event, raw.id, time, dict(raw.headers))
+def to_messages(batch: pb.Batch) -> list[Message]:
+    """Return the messages as the application receives them."""
+    topic, messages = batch.topic, []
+    # Without the slice, protobuf ends each loop with an exception.
+    for raw in batch.messages[:]:
+        time, headers = raw.time, raw.headers
+        fields = {
+            "topic": topic,
+            "data": raw.payload,
+            "event": raw.event,
+            "id": raw.id,
+            "time": _datetime(time.seconds, time.nanos),
+            "headers": dict(headers) if headers else {},
+        }
+        messages.append(from_fields(Message, fields))
+    return messages
+
+
+@lru_cache(maxsize=16)  # Nodes count milliseconds, so the messages of a burst share their times.
+def _datetime(seconds: int, nanos: int) -> datetime:
+    return _EPOCH + timedelta(0, seconds, nanos // 1_000)
