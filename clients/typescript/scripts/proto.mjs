@@ -1,4 +1,4 @@
-// Writes src/node/proto.ts: the protocol definitions that the client needs, with their types.
+// Writes src/node/proto.ts: the messages that the client needs, with functions that write and read them.
 // Prints them instead if the argument is `--print`.
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -19,34 +19,20 @@ root.resolvePath = (_, target) => (target.startsWith('google/') ? target : folde
 root.loadSync(['session', 'pubsub', 'presence', 'control'].map((name) => `waxwing/v1/${name}.proto`));
 root.resolveAll();
 
-// Removes what the methods do not use, so that the package stays small.
-const used = new Set();
-function use(type) {
-  if (!type || used.has(type)) return;
-  used.add(type);
-  for (const field of type.fieldsArray ?? []) use(field.resolvedType);
-  if (type.parent instanceof protobuf.Type) use(type.parent);
-}
-for (const [service, names] of Object.entries(METHODS)) {
-  const found = root.lookupService(`${PACKAGE}.${service}`);
-  used.add(found);
-  for (const method of [...found.methodsArray]) {
-    if (!names.includes(method.name)) found.remove(method);
-    else [method.resolvedRequestType, method.resolvedResponseType].forEach(use);
+const methods = Object.entries(METHODS).flatMap(([service, names]) =>
+  names.map((name) => root.lookupService(`${PACKAGE}.${service}`).methods[name]),
+);
+
+/** The messages that these types contain, themselves included. */
+function reachable(types) {
+  const found = new Set(types);
+  for (const type of found) {
+    for (const { resolvedType } of type.fieldsArray) if (resolvedType instanceof protobuf.Type) found.add(resolvedType);
   }
+  return [...found];
 }
-const types = [];
-function prune(space) {
-  for (const part of [...(space.nestedArray ?? [])]) {
-    if (part.constructor === protobuf.Namespace) prune(part);
-    else if (!used.has(part)) space.remove(part);
-    else {
-      types.push(part);
-      prune(part);
-    }
-  }
-}
-prune(root);
+const written = reachable(methods.map((method) => method.resolvedRequestType));
+const read = reachable(methods.map((method) => method.resolvedResponseType));
 
 function fieldType(field) {
   if (field.resolvedType instanceof protobuf.Enum)
@@ -64,29 +50,87 @@ function member(field) {
   return `${field.name}: ${type}${field.resolvedType instanceof protobuf.Type ? ' | null' : ''};`;
 }
 
-function declaration(type) {
-  const members = type.fieldsArray.map(member);
-  for (const { name, fieldsArray, isProto3Optional } of type.oneofsArray) {
-    if (!isProto3Optional)
-      members.push(`${name}?: ${fieldsArray.map((field) => `'${field.name}'`).join(' | ')};`);
-  }
-  return `export interface ${type.name} {\n${members.map((line) => `  ${line}\n`).join('')}}\n`;
+const declaration = (type) =>
+  `export interface ${type.name} {\n${type.fieldsArray.map((field) => `  ${member(field)}\n`).join('')}}\n`;
+
+const isMessage = (field) => field.resolvedType instanceof protobuf.Type;
+const enumNames = (field) => field.resolvedType instanceof protobuf.Enum && Object.keys(field.resolvedType.values);
+
+/** The number and the wire type of a field. Throws for kinds of fields that the protocol does not use yet. */
+function tag(field) {
+  const isDelimited = isMessage(field) || ['string', 'bytes'].includes(field.type);
+  const isVarint = !field.repeated && (enumNames(field) || /^(bool|u?int(32|64))$/.test(field.type));
+  const isPlainMap = field.keyType === 'string' && field.type === 'string';
+  if (field.map ? !isPlainMap : !isDelimited && !isVarint) throw new Error(`${field.fullName}: unsupported type`);
+  return field.id * 8 + (isDelimited ? 2 : 0);
 }
 
-const messages = types.filter((type) => type instanceof protobuf.Type);
-const { google, waxwing } = root.toJSON().nested;
-const definitions = Object.entries(waxwing.nested.v1.nested).map(
-  ([name, type]) => `${name}: ${JSON.stringify(type)},\n`,
-);
+function writeField(field) {
+  const [name, start] = [`it.${field.name}`, `writer.uint32(${tag(field)})`];
+  const write = (value) => {
+    if (isMessage(field)) return `write${field.resolvedType.name}(${start}.fork(), ${value}).ldelim();`;
+    if (enumNames(field)) return `${start}.int32(${JSON.stringify(field.resolvedType.values)}[${value}]);`;
+    if (field.type.endsWith('64')) return `${start}.${field.type}(Math.min(${value}, Number.MAX_SAFE_INTEGER));`;
+    return `${start}.${field.type}(${field.type === 'string' ? `String(${value})` : value});`;
+  };
+  if (field.map) return `if (${name}) writeMap(writer, ${tag(field)}, ${name});`;
+  if (field.repeated) return `if (${name}) for (const item of ${name}) ${write('item!')}`;
+  const isSet = field.partOf ? `${name} != null` : field.type === 'string' ? `${name} != null && ${name} !== ''` : name;
+  return `if (${isSet}) ${write(name)}`;
+}
+
+function readField(field) {
+  const [name, names] = [`it.${field.name}`, enumNames(field)];
+  let value = `reader.${field.type}()`;
+  if (isMessage(field)) value = `read${field.resolvedType.name}(reader, reader.uint32() + reader.pos)`;
+  else if (names) value = `(${JSON.stringify(field.resolvedType.valuesById)} as any)[reader.int32()] ?? '${names[0]}'`;
+  else if (field.type.endsWith('64')) value = `toNumber(${value})`;
+  else if (field.type === 'bytes') value += ' as Buffer';
+  const statement = field.map ? `readEntry(reader, ${name})` : field.repeated ? `${name}.push(${value})` : `${name} = ${value}`;
+  return `case ${tag(field)}: ${statement}; break;`;
+}
+
+function defaultOf(field) {
+  if (field.map || field.repeated) return field.map ? '{}' : '[]';
+  if (field.partOf || isMessage(field)) return field.partOf ? 'undefined' : 'null';
+  if (enumNames(field)) return `'${enumNames(field)[0]}'`;
+  return { string: "''", bytes: 'EMPTY', bool: 'false' }[field.type] ?? '0';
+}
+
+const writing = ({ name, fieldsArray: fields }) => `
+function write${name}(writer: Writer, ${fields.length > 0 ? 'it' : '_'}: DeepPartial<${name}>): Writer {
+${fields.map((field) => `  ${writeField(field)}\n`).join('')}  return writer;
+}
+`;
+
+const reading = ({ name, fieldsArray: fields }) => `
+function read${name}(reader: Reader, end: number): ${name} {
+  const it: ${name} = { ${fields.map((field) => `${field.name}: ${defaultOf(field)}`).join(', ')} };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+${fields.map((field) => `    ${readField(field)}\n`).join('')}    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+`;
+
+const callName = ({ name }) => name[0].toLowerCase() + name.slice(1);
+const call = (method) => `  ${callName(method)}: [${method.requestType}, ${method.responseType}];\n`;
+const entry = (method) =>
+  `  ${callName(method)}: { path: '/${PACKAGE}.${method.parent.name}/${method.name}', ` +
+  `write: write${method.requestType}, read: read${method.responseType} },\n`;
+
 const text = `// Written by \`npm run proto\` from the files in proto/waxwing/v1. Do not change it by hand.
 /* eslint-disable */
+import { EMPTY, readEntry, toNumber, writeMap, type DeepPartial, type Method, type Reader, type Writer } from './wire.js';
 
-const google = ${JSON.stringify(google)};
-const v1 = {
-${definitions.join('')}};
-export const definitions = { nested: { google, waxwing: { nested: { v1: { nested: v1 } } } } };
+/** Requests and answers, by method. */
+export interface Calls {
+${methods.map(call).join('')}}
 
-${messages.map(declaration).join('\n')}`;
+export const methods: { [Name in keyof Calls]: Method<Calls[Name][0], Calls[Name][1]> } = {
+${methods.map(entry).join('')}};
+
+${[...new Set([...written, ...read])].map(declaration).join('\n')}${written.map(writing).join('')}${read.map(reading).join('')}`;
 
 if (process.argv[2] === '--print') process.stdout.write(text);
 else writeFileSync(new URL('../src/node/proto.ts', import.meta.url), text);

@@ -1,11 +1,13 @@
-import type { Metadata } from '@grpc/grpc-js';
+import type { ClientHttp2Stream } from 'node:http2';
 import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
+import { NoConnection } from './dial.js';
 import type { Losses } from './losses.js';
-import type { Event, Hello, Reply, Request, Welcome } from './proto.js';
-import { callError, Connection, encodeFrame, nodeError, FLUSH, type DeepPartial } from './rpc.js';
+import { methods, type Event, type Hello, type Reply, type Request, type ServerFrame, type Welcome } from './proto.js';
+import { callError, Connection, late, nodeError, FLUSH } from './rpc.js';
 import type { Settings } from './settings.js';
-import { deferred, type Deferred } from './time.js';
+import { deferred, settleable, within, type Deferred } from './time.js';
+import { encode, PREFIX, type DeepPartial } from './wire.js';
 
 /** Only small messages share a frame. */
 const SMALL = 16 << 10;
@@ -18,13 +20,22 @@ const CONFIRM_EVERY = 256;
 const CONFIRM_DELAY = 500;
 /** Milliseconds between two empty frames. */
 const KEEP_ALIVE = 5000;
+/** Bytes that wait for the connection. Above this, `tell` waits. */
+const QUEUED_MAX = 1 << 20;
+/** Least milliseconds between two searches for requests that are past their deadline. */
+const EXPIRY_STEP = 50;
 
-type Body = Omit<DeepPartial<Request>, 'id' | 'kind'>;
+type Body = Omit<DeepPartial<Request>, 'id'>;
 
 /** The node has not carried out the request. Another attachment must receive it. */
 export class Unsent extends Error {}
 
-const late = () => new WaxwingError('timeout', 'no answer in time');
+export function tooLate(isRepeatable: boolean): WaxwingError {
+  const text = 'the node has not answered in time';
+  if (isRepeatable) return new WaxwingError('timeout', text);
+  return new WaxwingError('outcome_unknown', `${text}; the message may or may not have been published`);
+}
+
 const payloadOf = ({ publish, call, respond }: Body) => (publish ?? call ?? respond)?.payload;
 
 interface Pending {
@@ -32,6 +43,8 @@ interface Pending {
   isRepeatable: boolean;
   /** The number of earlier messages that request no reply. */
   oneWay: number;
+  /** By `performance.now()`. */
+  deadline: number;
   answer: Promise<Reply>;
   resolve: (reply: Reply) => void;
   reject: (error: Error) => void;
@@ -54,7 +67,7 @@ export class Attachment {
   losses?: Losses;
 
   readonly connection: Connection;
-  private stream?: ReturnType<Connection['openStream']>;
+  private stream?: ClientHttp2Stream;
   private drained?: Deferred<void>;
   private keepAlive?: NodeJS.Timeout;
   private ids = 0;
@@ -68,6 +81,9 @@ export class Attachment {
   private frameMax = FRAME_MAX;
   private readonly unsent: DeepPartial<Request>[] = [];
   private readonly pending = new Map<number, Pending>();
+  /** One timer serves all deadlines. It ends at `nextExpiry`. */
+  private expiryTimer?: NodeJS.Timeout;
+  private nextExpiry = Infinity;
   private kept: Event[] = [];
   private keptBytes = 0;
   private readonly fill = deferred<void>();
@@ -103,28 +119,24 @@ export class Attachment {
   }
 
   connect(milliseconds: number): Promise<void> {
-    return this.connection.open(milliseconds);
+    return within(milliseconds / 1000, this.connection.open(), () => new NoConnection('no connection in time'));
   }
 
   async hello(hello: DeepPartial<Hello>, milliseconds: number): Promise<Welcome> {
-    this.stream = this.connection.openStream();
-    this.stream.on('metadata', (headers: Metadata) => {
-      this.frameMax = Number(headers.get('waxwing-frame-max')[0]) || FRAME_MAX;
+    const receive = ({ events }: ServerFrame) => events.forEach((event) => this.receive(event));
+    this.stream = this.connection.stream(methods.open, receive, (error) => {
+      if (!error && !this.hasEnded && this.hasSentBye && !this.isIgnored) this.confirmed = this.oneWay;
+      this.close(error && callError(error));
     });
-    this.stream.on('data', ({ events }: { events: Event[] }) =>
-      events.forEach((event) => this.receive(event)),
-    );
+    this.stream.on('response', (headers) => {
+      this.frameMax = Number(headers['waxwing-frame-max']) || FRAME_MAX;
+    });
     this.connection.onSilence(() => this.close(late()));
     // The node ends a silent connection, and its ping may wait behind messages.
     this.keepAlive = setInterval(() => this.write([]), KEEP_ALIVE).unref();
     this.stream.on('drain', () => {
       this.drained?.resolve();
       this.drained = undefined;
-    });
-    this.stream.on('error', (error) => this.close(callError(error)));
-    this.stream.on('end', () => {
-      if (!this.hasEnded && this.hasSentBye && !this.isIgnored) this.confirmed = this.oneWay;
-      this.close();
     });
     const timer = setTimeout(() => this.close(late()), milliseconds);
     this.send({ id: 1, hello });
@@ -137,21 +149,43 @@ export class Attachment {
 
   /**
    * Sends a request and returns its answer. Throws `Unsent` if the next attachment must receive the
-   * request, and the error `outcome_unknown` if the node may have carried it out.
+   * request, and the error `outcome_unknown` if the node may have carried it out. After
+   * `deadline`, a value of `performance.now()`, it throws the error of `tooLate`.
    */
-  ask(body: Body, { isRepeatable = true } = {}): Promise<Reply> {
+  ask(body: Body, isRepeatable = true, deadline = Infinity): Promise<Reply> {
     if (this.hasEnded) return Promise.reject(new Unsent());
     this.ids += 2;
-    const [id, { promise: answer, ...settle }] = [this.ids, deferred<Reply>()];
-    this.pending.set(id, { isRepeatable, oneWay: this.oneWay, answer, ...settle });
-    this.send({ id, ...body });
+    const { promise: answer, resolve, reject } = settleable<Reply>();
+    this.pending.set(this.ids, { isRepeatable, oneWay: this.oneWay, deadline, answer, resolve, reject });
+    if (deadline < this.nextExpiry) this.setExpiry(deadline);
+    this.send({ id: this.ids, ...body });
     return answer;
+  }
+
+  private setExpiry(at: number): void {
+    clearTimeout(this.expiryTimer);
+    this.nextExpiry = at;
+    if (at < Infinity) this.expiryTimer = setTimeout(() => this.expire(), Math.max(0, at - performance.now()));
+  }
+
+  /** Fails the requests that are past their deadline. Their replies still confirm earlier messages. */
+  private expire(): void {
+    const now = performance.now();
+    let earliest = Infinity;
+    for (const pending of this.pending.values()) {
+      if (pending.deadline > now) earliest = Math.min(earliest, pending.deadline);
+      else {
+        pending.deadline = Infinity;
+        pending.reject(tooLate(pending.isRepeatable));
+      }
+    }
+    this.setExpiry(Math.max(earliest, now + EXPIRY_STEP));
   }
 
   /** Asks a group. The reply may never arrive, so the attachment forgets the call after its time. */
   call(call: Body['call'], milliseconds: number): Promise<Reply> {
     const timeoutMs = milliseconds < 2 ** 31 ? Math.max(1, Math.ceil(milliseconds)) : 0;
-    const answer = this.ask({ call: { ...call, timeoutMs } }, { isRepeatable: false });
+    const answer = this.ask({ call: { ...call, timeoutMs } }, false);
     const id = this.ids;
     const timer = setTimeout(() => {
       const hint = 'the request may have been handled; check the service, or raise timeout';
@@ -170,7 +204,7 @@ export class Attachment {
     this.oneWay += 1;
     if (this.oneWay % CONFIRM_EVERY === 0) void this.ping();
     else this.confirmTimer ??= setTimeout(() => void this.ping(), CONFIRM_DELAY).unref();
-    if (this.stream?.writableNeedDrain) await (this.drained ??= deferred()).promise;
+    if (this.stream && this.stream.writableLength > QUEUED_MAX) await (this.drained ??= deferred()).promise;
   }
 
   /** Sends a request without an effect. Its answer shows that the node has the earlier ones. */
@@ -232,6 +266,7 @@ export class Attachment {
     this.hasEnded = true;
     this.error = error;
     clearInterval(this.keepAlive);
+    this.setExpiry(Infinity);
     clearTimeout(this.confirmTimer);
     if (this.unconfirmed > 0) this.losses?.unconfirmed(this.unconfirmed);
     this.drained?.resolve();
@@ -242,7 +277,7 @@ export class Attachment {
       reject(new WaxwingError('outcome_unknown', text));
     }
     this.pending.clear();
-    this.stream?.cancel();
+    this.stream?.destroy();
     this.connection.close();
     this.ended.resolve();
   }
@@ -298,13 +333,14 @@ export class Attachment {
 
   private encode(requests: DeepPartial<Request>[]): Buffer | WaxwingError {
     try {
-      const frame = encodeFrame({ requests });
-      if (frame.length <= this.frameMax) return frame;
+      const frame = encode(methods.open, { requests });
+      const size = frame.length - PREFIX;
+      if (size <= this.frameMax) return frame;
       const [request = {}] = requests;
       const { track, update } = request;
-      const isLarge = (part: Buffer | undefined) => 2 * (part?.length ?? 0) > frame.length;
+      const isLarge = (part: Buffer | undefined) => 2 * (part?.length ?? 0) > size;
       const part = isLarge(payloadOf(request)) ? 'payload' : isLarge((track ?? update)?.meta) ? 'metadata' : 'frame';
-      return frameTooLarge(`${part}_too_large`, frame.length, this.frameMax);
+      return frameTooLarge(`${part}_too_large`, size, this.frameMax);
     } catch (error) {
       return new WaxwingError('invalid', `the request can't be sent: ${reasonOf(error)}`);
     }

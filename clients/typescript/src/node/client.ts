@@ -88,6 +88,9 @@ export interface JoinOptions {
 
 const CONFIRM = { none: 'CONFIRM_NONE', node: 'CONFIRM_NODE', cluster: 'CONFIRM_CLUSTER' } as const;
 
+const PUBLISH_OPTIONS: (keyof PublishOptions)[] = ['event', 'headers', 'confirm', 'once', 'excludeSelf'];
+const NO_OPTIONS = {};
+
 const listOf = (names: string | readonly string[]): string[] => (typeof names === 'string' ? [names] : [...names]);
 
 /** The fields that a publish and a request share. */
@@ -136,13 +139,18 @@ export class Client {
   async publish(
     topic: string,
     data: Data,
-    options: PublishOptions = {},
+    options: PublishOptions = NO_OPTIONS,
   ): Promise<Published> {
-    this.check('publish(topic, data, options)', options, ['event', 'headers', 'confirm', 'once', 'excludeSelf']);
+    if (options !== NO_OPTIONS) this.check('publish(topic, data, options)', options, PUBLISH_OPTIONS);
     const confirm = options.confirm ?? 'node';
     const once = onceKey(options.once);
+    // Spreading the result into the request would double the CPU time of a publish.
+    const { payload, event, headers } = outgoing(topic, data, options);
     const publish = {
-      ...outgoing(topic, data, options),
+      topic,
+      payload,
+      event,
+      headers,
       excludeSelf: options.excludeSelf,
       confirm: CONFIRM[once && confirm === 'none' ? 'node' : confirm] ?? CONFIRM.node,
       once,

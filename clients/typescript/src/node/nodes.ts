@@ -1,26 +1,15 @@
-import * as grpc from '@grpc/grpc-js';
 import { WaxwingError } from '../errors.js';
-import { callError, Connection, type Calls, type DeepPartial } from './rpc.js';
+import type { Calls } from './proto.js';
+import { callError, Connection, type StatusError } from './rpc.js';
 import type { Session } from './session.js';
 import type { Settings } from './settings.js';
+import type { DeepPartial } from './wire.js';
 
-const {
-  INVALID_ARGUMENT,
-  PERMISSION_DENIED,
-  UNAUTHENTICATED,
-  NOT_FOUND,
-  FAILED_PRECONDITION,
-  RESOURCE_EXHAUSTED,
-} = grpc.status;
-/** Other nodes would return the same error. */
-const FINAL = [
-  INVALID_ARGUMENT,
-  PERMISSION_DENIED,
-  UNAUTHENTICATED,
-  NOT_FOUND,
-  FAILED_PRECONDITION,
-  RESOURCE_EXHAUSTED,
-];
+/**
+ * Other nodes would return these statuses too: INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED,
+ * RESOURCE_EXHAUSTED, FAILED_PRECONDITION and UNAUTHENTICATED.
+ */
+const FINAL: unknown[] = [3, 5, 7, 8, 9, 16];
 
 /**
  * Calls that need no session. They use the connection of the session. If its node does not answer,
@@ -58,7 +47,7 @@ export class Nodes {
         return answer;
       } catch (error) {
         failure = error;
-        if (FINAL.includes((error as grpc.ServiceError).code)) break;
+        if (FINAL.includes((error as StatusError).status)) break;
         if (this.others.get(address) === connection) this.closeOther(address);
       }
     }
@@ -71,7 +60,6 @@ export class Nodes {
   }
 
   private connection(address: string): Connection {
-    if (this.others.get(address)?.isOutdated) this.closeOther(address);
     const known = this.others.get(address) ?? this.session.connection(address);
     if (known) return known;
     const connection = new Connection(address, this.settings);

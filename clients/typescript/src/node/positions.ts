@@ -40,8 +40,8 @@ export class Positions {
   /** Notes a message. Returns false if the position covers it already. */
   receive(topic: string, id: string): boolean {
     const ids = this.topics.get(topic);
-    const start = id.slice(0, START);
     if (!ids) return true;
+    const start = id.slice(0, START);
     if (id <= (ids.get(start) ?? '')) return false;
     ids.set(start, id);
     return true;

@@ -1,64 +1,73 @@
 // Written by `npm run proto` from the files in proto/waxwing/v1. Do not change it by hand.
 /* eslint-disable */
+import { EMPTY, readEntry, toNumber, writeMap, type DeepPartial, type Method, type Reader, type Writer } from './wire.js';
 
-const google = {"nested":{"protobuf":{"nested":{"Duration":{"fields":{"seconds":{"type":"int64","id":1},"nanos":{"type":"int32","id":2}}},"Timestamp":{"fields":{"seconds":{"type":"int64","id":1},"nanos":{"type":"int32","id":2}}}}}}};
-const v1 = {
-Session: {"methods":{"Open":{"requestType":"ClientFrame","requestStream":true,"responseType":"ServerFrame","responseStream":true}}},
-ClientFrame: {"fields":{"requests":{"rule":"repeated","type":"Request","id":1}}},
-ServerFrame: {"fields":{"events":{"rule":"repeated","type":"Event","id":1}}},
-Request: {"oneofs":{"kind":{"oneof":["hello","subscribe","unsubscribe","publish","track","update","untrack","watch","unwatch","credit","bye","joinGroup","call","respond","stopTaking"]}},"fields":{"id":{"type":"uint64","id":1},"hello":{"type":"Hello","id":2},"subscribe":{"type":"SubscribeRequest","id":3},"unsubscribe":{"type":"SubscribeRequest","id":4},"publish":{"type":"PublishRequest","id":5},"track":{"type":"TrackRequest","id":6},"update":{"type":"TrackRequest","id":7},"untrack":{"type":"UntrackRequest","id":8},"watch":{"type":"WatchRequest","id":9},"unwatch":{"type":"WatchRequest","id":10},"credit":{"type":"uint32","id":11},"bye":{"type":"Bye","id":12},"joinGroup":{"type":"string","id":13},"call":{"type":"CallRequest","id":14},"respond":{"type":"CallResponse","id":15},"stopTaking":{"type":"StopTaking","id":16},"prefetch":{"type":"uint32","id":17}}},
-StopTaking: {"fields":{}},
-Event: {"oneofs":{"kind":{"oneof":["welcome","reply","batch","gap","presence","goAway","mark","endpoints"]}},"fields":{"welcome":{"type":"Welcome","id":1},"reply":{"type":"Reply","id":2},"batch":{"type":"Batch","id":3},"gap":{"type":"Gap","id":4},"presence":{"type":"PresenceEvent","id":5},"goAway":{"type":"GoAway","id":6},"mark":{"type":"Mark","id":7},"endpoints":{"type":"Endpoints","id":8}}},
-Hello: {"fields":{"resumeToken":{"type":"bytes","id":1},"client":{"type":"string","id":2},"linger":{"type":"google.protobuf.Duration","id":3},"epoch":{"type":"uint64","id":4},"overlap":{"type":"bool","id":5}}},
-Bye: {"fields":{"keepSession":{"type":"bool","id":1}}},
-Welcome: {"fields":{"sessionId":{"type":"string","id":1},"resumeToken":{"type":"bytes","id":2},"resumed":{"type":"bool","id":3},"epoch":{"type":"uint64","id":4},"node":{"type":"string","id":5},"endpoints":{"rule":"repeated","type":"string","id":6}}},
-Endpoints: {"fields":{"addresses":{"rule":"repeated","type":"string","id":1}}},
-Reply: {"fields":{"id":{"type":"uint64","id":1},"error":{"type":"Error","id":2},"topics":{"rule":"repeated","type":"TopicResult","id":3},"publish":{"type":"PublishResponse","id":4},"ref":{"type":"string","id":5},"payload":{"type":"bytes","id":6}}},
-CallRequest: {"fields":{"topic":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"event":{"type":"string","id":3},"headers":{"keyType":"string","type":"string","id":4},"timeoutMs":{"type":"uint32","id":5}}},
-CallResponse: {"fields":{"replyTo":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"error":{"type":"string","id":3}}},
-Error: {"fields":{"code":{"type":"string","id":1},"message":{"type":"string","id":2},"hint":{"type":"string","id":3}}},
-TopicResult: {"oneofs":{"_recovered":{"oneof":["recovered"]}},"fields":{"topic":{"type":"string","id":1},"confirmed":{"type":"uint32","id":2},"members":{"type":"uint32","id":3},"error":{"type":"Error","id":4},"position":{"type":"string","id":5},"recovered":{"type":"bool","id":6,"options":{"proto3_optional":true}},"reason":{"type":"string","id":7}}},
-SubscribeRequest: {"fields":{"topics":{"rule":"repeated","type":"string","id":1},"patterns":{"rule":"repeated","type":"string","id":2},"since":{"keyType":"string","type":"string","id":3}}},
-Confirm: {"values":{"CONFIRM_NONE":0,"CONFIRM_NODE":1,"CONFIRM_CLUSTER":2}},
-PublishRequest: {"fields":{"topic":{"type":"string","id":1},"payload":{"type":"bytes","id":2},"text":{"type":"string","id":3},"event":{"type":"string","id":4},"headers":{"keyType":"string","type":"string","id":5},"confirm":{"type":"Confirm","id":6},"excludeSelf":{"type":"bool","id":7},"onlyNode":{"type":"string","id":8},"trace":{"type":"bool","id":9},"once":{"type":"string","id":10}}},
-PublishResponse: {"fields":{"id":{"type":"string","id":1},"members":{"type":"uint32","id":2},"subscriptions":{"type":"uint64","id":3},"unknown":{"type":"uint32","id":4},"trace":{"rule":"repeated","type":"MemberTrace","id":5},"copies":{"type":"uint32","id":6},"stored":{"type":"bool","id":7},"repeated":{"type":"bool","id":8}}},
-MemberTrace: {"fields":{"node":{"type":"string","id":1},"subscriptions":{"type":"uint64","id":2},"took":{"type":"google.protobuf.Duration","id":3},"interested":{"type":"bool","id":4}}},
-Batch: {"fields":{"topic":{"type":"string","id":1},"origin":{"type":"string","id":2},"messages":{"rule":"repeated","type":"Message","id":3}},"reserved":[[4,4]]},
-Message: {"fields":{"id":{"type":"string","id":1},"seq":{"type":"uint64","id":2},"time":{"type":"google.protobuf.Timestamp","id":3},"event":{"type":"string","id":4},"headers":{"keyType":"string","type":"string","id":5},"payload":{"type":"bytes","id":6}}},
-Mark: {"fields":{"topic":{"type":"string","id":1},"position":{"type":"string","id":2}}},
-Gap: {"oneofs":{"_missing":{"oneof":["missing"]}},"fields":{"topics":{"rule":"repeated","type":"string","id":1},"origin":{"type":"string","id":2},"missing":{"type":"uint64","id":3,"options":{"proto3_optional":true}},"reason":{"type":"Reason","id":4},"certain":{"type":"bool","id":5}},"nested":{"Reason":{"values":{"REASON_UNSPECIFIED":0,"SLOW_SUBSCRIBER":1,"LINK":2,"MEMBER_LOST":3,"RECONNECTED":4}}}},
-TrackRequest: {"fields":{"topic":{"type":"string","id":1},"key":{"type":"string","id":2},"id":{"type":"string","id":3},"meta":{"type":"bytes","id":4},"revision":{"type":"uint64","id":5}}},
-UntrackRequest: {"fields":{"topic":{"type":"string","id":1},"key":{"type":"string","id":2},"id":{"type":"string","id":3},"linger":{"type":"google.protobuf.Duration","id":4}}},
-WatchRequest: {"fields":{"topic":{"type":"string","id":1},"countsOnly":{"type":"bool","id":2}}},
-PresenceEntry: {"fields":{"key":{"type":"string","id":1},"id":{"type":"string","id":2},"ref":{"type":"string","id":3},"prevRef":{"type":"string","id":4},"meta":{"type":"bytes","id":5},"node":{"type":"string","id":6},"since":{"type":"google.protobuf.Timestamp","id":7},"firstOfKey":{"type":"bool","id":8},"lastOfKey":{"type":"bool","id":9},"orphaned":{"type":"bool","id":10},"leavesIn":{"type":"google.protobuf.Duration","id":11}}},
-PresenceEvent: {"fields":{"topic":{"type":"string","id":1},"snapshot":{"type":"bool","id":2},"more":{"type":"bool","id":3},"joins":{"rule":"repeated","type":"PresenceEntry","id":4},"updates":{"rule":"repeated","type":"PresenceEntry","id":5},"leaves":{"rule":"repeated","type":"PresenceEntry","id":6},"count":{"type":"CountResponse","id":7},"version":{"type":"string","id":8},"reset":{"type":"bool","id":9}}},
-CountResponse: {"fields":{"presences":{"type":"uint64","id":1},"keys":{"type":"uint64","id":2}}},
-GoAway: {"fields":{"reason":{"type":"string","id":1},"grace":{"type":"google.protobuf.Duration","id":2},"endpoints":{"rule":"repeated","type":"string","id":3}}},
-PubSub: {"methods":{"History":{"requestType":"HistoryRequest","responseType":"HistoryResponse"}}},
-HistoryRequest: {"fields":{"topic":{"type":"string","id":1},"since":{"type":"string","id":2},"limit":{"type":"uint32","id":3}}},
-HistoryResponse: {"fields":{"batches":{"rule":"repeated","type":"Batch","id":1},"position":{"type":"string","id":2},"recovered":{"type":"bool","id":3},"reason":{"type":"string","id":4},"more":{"type":"bool","id":5}}},
-Presence: {"methods":{"List":{"requestType":"ListRequest","responseType":"ListResponse"}}},
-ListRequest: {"fields":{"topic":{"type":"string","id":1},"key":{"type":"string","id":2},"limit":{"type":"uint32","id":3},"page":{"type":"string","id":4}}},
-ListResponse: {"fields":{"entries":{"rule":"repeated","type":"PresenceEntry","id":1},"count":{"type":"CountResponse","id":2},"nextPage":{"type":"string","id":3},"version":{"type":"string","id":4}}},
-Control: {"methods":{"AcquireLease":{"requestType":"AcquireLeaseRequest","responseType":"AcquireLeaseResponse"},"RenewLease":{"requestType":"RenewLeaseRequest","responseType":"RenewLeaseResponse"},"ReleaseLease":{"requestType":"ReleaseLeaseRequest","responseType":"ReleaseLeaseResponse"},"RemoveUser":{"requestType":"RemoveUserRequest","responseType":"RemoveUserResponse"}}},
-AcquireLeaseRequest: {"fields":{"name":{"type":"string","id":1},"ttl":{"type":"google.protobuf.Duration","id":2},"session":{"type":"bytes","id":3},"owner":{"type":"bytes","id":4},"note":{"type":"string","id":5},"wait":{"type":"google.protobuf.Duration","id":6}}},
-AcquireLeaseResponse: {"fields":{"granted":{"type":"bool","id":1},"token":{"type":"uint64","id":2},"owner":{"type":"bytes","id":3},"held":{"type":"LeaseInfo","id":4}}},
-RenewLeaseRequest: {"fields":{"name":{"type":"string","id":1},"session":{"type":"bytes","id":2},"owner":{"type":"bytes","id":3},"token":{"type":"uint64","id":4},"ttl":{"type":"google.protobuf.Duration","id":5}}},
-RenewLeaseResponse: {"fields":{"token":{"type":"uint64","id":1}}},
-ReleaseLeaseRequest: {"fields":{"name":{"type":"string","id":1},"session":{"type":"bytes","id":2},"owner":{"type":"bytes","id":3},"token":{"type":"uint64","id":4}}},
-ReleaseLeaseResponse: {"fields":{}},
-LeaseInfo: {"fields":{"namespace":{"type":"string","id":1},"name":{"type":"string","id":2},"token":{"type":"uint64","id":3},"ttl":{"type":"google.protobuf.Duration","id":4},"note":{"type":"string","id":5},"since":{"type":"google.protobuf.Timestamp","id":6},"sessionId":{"type":"string","id":7},"node":{"type":"string","id":8},"state":{"type":"string","id":9}}},
-RemoveUserRequest: {"oneofs":{"_topic":{"oneof":["topic"]}},"fields":{"user":{"type":"string","id":1},"topic":{"type":"string","id":2,"options":{"proto3_optional":true}},"refuseFor":{"type":"google.protobuf.Duration","id":3}}},
-RemoveUserResponse: {"fields":{"unconfirmed":{"rule":"repeated","type":"string","id":1}}},
+/** Requests and answers, by method. */
+export interface Calls {
+  open: [ClientFrame, ServerFrame];
+  history: [HistoryRequest, HistoryResponse];
+  list: [ListRequest, ListResponse];
+  acquireLease: [AcquireLeaseRequest, AcquireLeaseResponse];
+  renewLease: [RenewLeaseRequest, RenewLeaseResponse];
+  releaseLease: [ReleaseLeaseRequest, ReleaseLeaseResponse];
+  removeUser: [RemoveUserRequest, RemoveUserResponse];
+}
+
+export const methods: { [Name in keyof Calls]: Method<Calls[Name][0], Calls[Name][1]> } = {
+  open: { path: '/waxwing.v1.Session/Open', write: writeClientFrame, read: readServerFrame },
+  history: { path: '/waxwing.v1.PubSub/History', write: writeHistoryRequest, read: readHistoryResponse },
+  list: { path: '/waxwing.v1.Presence/List', write: writeListRequest, read: readListResponse },
+  acquireLease: { path: '/waxwing.v1.Control/AcquireLease', write: writeAcquireLeaseRequest, read: readAcquireLeaseResponse },
+  renewLease: { path: '/waxwing.v1.Control/RenewLease', write: writeRenewLeaseRequest, read: readRenewLeaseResponse },
+  releaseLease: { path: '/waxwing.v1.Control/ReleaseLease', write: writeReleaseLeaseRequest, read: readReleaseLeaseResponse },
+  removeUser: { path: '/waxwing.v1.Control/RemoveUser', write: writeRemoveUserRequest, read: readRemoveUserResponse },
 };
-export const definitions = { nested: { google, waxwing: { nested: { v1: { nested: v1 } } } } };
 
 export interface ClientFrame {
   requests: Request[];
 }
 
-export interface ServerFrame {
-  events: Event[];
+export interface HistoryRequest {
+  topic: string;
+  since: string;
+  limit: number;
+}
+
+export interface ListRequest {
+  topic: string;
+  key: string;
+  limit: number;
+  page: string;
+}
+
+export interface AcquireLeaseRequest {
+  name: string;
+  ttl: Duration | null;
+  session: Buffer;
+  owner: Buffer;
+  note: string;
+  wait: Duration | null;
+}
+
+export interface RenewLeaseRequest {
+  name: string;
+  session: Buffer;
+  owner: Buffer;
+  token: number;
+  ttl: Duration | null;
+}
+
+export interface ReleaseLeaseRequest {
+  name: string;
+  session: Buffer;
+  owner: Buffer;
+  token: number;
+}
+
+export interface RemoveUserRequest {
+  user: string;
+  topic?: string;
+  refuseFor: Duration | null;
 }
 
 export interface Request {
@@ -79,22 +88,11 @@ export interface Request {
   respond?: CallResponse;
   stopTaking?: StopTaking;
   prefetch: number;
-  kind?: 'hello' | 'subscribe' | 'unsubscribe' | 'publish' | 'track' | 'update' | 'untrack' | 'watch' | 'unwatch' | 'credit' | 'bye' | 'joinGroup' | 'call' | 'respond' | 'stopTaking';
 }
 
-export interface StopTaking {
-}
-
-export interface Event {
-  welcome?: Welcome;
-  reply?: Reply;
-  batch?: Batch;
-  gap?: Gap;
-  presence?: PresenceEvent;
-  goAway?: GoAway;
-  mark?: Mark;
-  endpoints?: Endpoints;
-  kind?: 'welcome' | 'reply' | 'batch' | 'gap' | 'presence' | 'goAway' | 'mark' | 'endpoints';
+export interface Duration {
+  seconds: number;
+  nanos: number;
 }
 
 export interface Hello {
@@ -103,62 +101,6 @@ export interface Hello {
   linger: Duration | null;
   epoch: number;
   overlap: boolean;
-}
-
-export interface Bye {
-  keepSession: boolean;
-}
-
-export interface Welcome {
-  sessionId: string;
-  resumeToken: Buffer;
-  resumed: boolean;
-  epoch: number;
-  node: string;
-  endpoints: string[];
-}
-
-export interface Endpoints {
-  addresses: string[];
-}
-
-export interface Reply {
-  id: number;
-  error: Error | null;
-  topics: TopicResult[];
-  publish: PublishResponse | null;
-  ref: string;
-  payload: Buffer;
-}
-
-export interface CallRequest {
-  topic: string;
-  payload: Buffer;
-  event: string;
-  headers: Record<string, string>;
-  timeoutMs: number;
-}
-
-export interface CallResponse {
-  replyTo: string;
-  payload: Buffer;
-  error: string;
-}
-
-export interface Error {
-  code: string;
-  message: string;
-  hint: string;
-}
-
-export interface TopicResult {
-  topic: string;
-  confirmed: number;
-  members: number;
-  error: Error | null;
-  position: string;
-  recovered?: boolean;
-  reason: string;
 }
 
 export interface SubscribeRequest {
@@ -178,52 +120,6 @@ export interface PublishRequest {
   onlyNode: string;
   trace: boolean;
   once: string;
-}
-
-export interface PublishResponse {
-  id: string;
-  members: number;
-  subscriptions: number;
-  unknown: number;
-  trace: MemberTrace[];
-  copies: number;
-  stored: boolean;
-  repeated: boolean;
-}
-
-export interface MemberTrace {
-  node: string;
-  subscriptions: number;
-  took: Duration | null;
-  interested: boolean;
-}
-
-export interface Batch {
-  topic: string;
-  origin: string;
-  messages: Message[];
-}
-
-export interface Message {
-  id: string;
-  seq: number;
-  time: Timestamp | null;
-  event: string;
-  headers: Record<string, string>;
-  payload: Buffer;
-}
-
-export interface Mark {
-  topic: string;
-  position: string;
-}
-
-export interface Gap {
-  topics: string[];
-  origin: string;
-  missing?: number;
-  reason: 'REASON_UNSPECIFIED' | 'SLOW_SUBSCRIBER' | 'LINK' | 'MEMBER_LOST' | 'RECONNECTED';
-  certain: boolean;
 }
 
 export interface TrackRequest {
@@ -246,6 +142,81 @@ export interface WatchRequest {
   countsOnly: boolean;
 }
 
+export interface Bye {
+  keepSession: boolean;
+}
+
+export interface CallRequest {
+  topic: string;
+  payload: Buffer;
+  event: string;
+  headers: Record<string, string>;
+  timeoutMs: number;
+}
+
+export interface CallResponse {
+  replyTo: string;
+  payload: Buffer;
+  error: string;
+}
+
+export interface StopTaking {
+}
+
+export interface ServerFrame {
+  events: Event[];
+}
+
+export interface HistoryResponse {
+  batches: Batch[];
+  position: string;
+  recovered: boolean;
+  reason: string;
+  more: boolean;
+}
+
+export interface ListResponse {
+  entries: PresenceEntry[];
+  count: CountResponse | null;
+  nextPage: string;
+  version: string;
+}
+
+export interface AcquireLeaseResponse {
+  granted: boolean;
+  token: number;
+  owner: Buffer;
+  held: LeaseInfo | null;
+}
+
+export interface RenewLeaseResponse {
+  token: number;
+}
+
+export interface ReleaseLeaseResponse {
+}
+
+export interface RemoveUserResponse {
+  unconfirmed: string[];
+}
+
+export interface Event {
+  welcome?: Welcome;
+  reply?: Reply;
+  batch?: Batch;
+  gap?: Gap;
+  presence?: PresenceEvent;
+  goAway?: GoAway;
+  mark?: Mark;
+  endpoints?: Endpoints;
+}
+
+export interface Batch {
+  topic: string;
+  origin: string;
+  messages: Message[];
+}
+
 export interface PresenceEntry {
   key: string;
   id: string;
@@ -260,93 +231,9 @@ export interface PresenceEntry {
   leavesIn: Duration | null;
 }
 
-export interface PresenceEvent {
-  topic: string;
-  snapshot: boolean;
-  more: boolean;
-  joins: PresenceEntry[];
-  updates: PresenceEntry[];
-  leaves: PresenceEntry[];
-  count: CountResponse | null;
-  version: string;
-  reset: boolean;
-}
-
 export interface CountResponse {
   presences: number;
   keys: number;
-}
-
-export interface GoAway {
-  reason: string;
-  grace: Duration | null;
-  endpoints: string[];
-}
-
-export interface HistoryRequest {
-  topic: string;
-  since: string;
-  limit: number;
-}
-
-export interface HistoryResponse {
-  batches: Batch[];
-  position: string;
-  recovered: boolean;
-  reason: string;
-  more: boolean;
-}
-
-export interface ListRequest {
-  topic: string;
-  key: string;
-  limit: number;
-  page: string;
-}
-
-export interface ListResponse {
-  entries: PresenceEntry[];
-  count: CountResponse | null;
-  nextPage: string;
-  version: string;
-}
-
-export interface AcquireLeaseRequest {
-  name: string;
-  ttl: Duration | null;
-  session: Buffer;
-  owner: Buffer;
-  note: string;
-  wait: Duration | null;
-}
-
-export interface AcquireLeaseResponse {
-  granted: boolean;
-  token: number;
-  owner: Buffer;
-  held: LeaseInfo | null;
-}
-
-export interface RenewLeaseRequest {
-  name: string;
-  session: Buffer;
-  owner: Buffer;
-  token: number;
-  ttl: Duration | null;
-}
-
-export interface RenewLeaseResponse {
-  token: number;
-}
-
-export interface ReleaseLeaseRequest {
-  name: string;
-  session: Buffer;
-  owner: Buffer;
-  token: number;
-}
-
-export interface ReleaseLeaseResponse {
 }
 
 export interface LeaseInfo {
@@ -361,22 +248,583 @@ export interface LeaseInfo {
   state: string;
 }
 
-export interface RemoveUserRequest {
-  user: string;
-  topic?: string;
-  refuseFor: Duration | null;
+export interface Welcome {
+  sessionId: string;
+  resumeToken: Buffer;
+  resumed: boolean;
+  epoch: number;
+  node: string;
+  endpoints: string[];
 }
 
-export interface RemoveUserResponse {
-  unconfirmed: string[];
+export interface Reply {
+  id: number;
+  error: Error | null;
+  topics: TopicResult[];
+  publish: PublishResponse | null;
+  ref: string;
+  payload: Buffer;
 }
 
-export interface Duration {
-  seconds: number;
-  nanos: number;
+export interface Gap {
+  topics: string[];
+  origin: string;
+  missing?: number;
+  reason: 'REASON_UNSPECIFIED' | 'SLOW_SUBSCRIBER' | 'LINK' | 'MEMBER_LOST' | 'RECONNECTED';
+  certain: boolean;
+}
+
+export interface PresenceEvent {
+  topic: string;
+  snapshot: boolean;
+  more: boolean;
+  joins: PresenceEntry[];
+  updates: PresenceEntry[];
+  leaves: PresenceEntry[];
+  count: CountResponse | null;
+  version: string;
+  reset: boolean;
+}
+
+export interface GoAway {
+  reason: string;
+  grace: Duration | null;
+  endpoints: string[];
+}
+
+export interface Mark {
+  topic: string;
+  position: string;
+}
+
+export interface Endpoints {
+  addresses: string[];
+}
+
+export interface Message {
+  id: string;
+  seq: number;
+  time: Timestamp | null;
+  event: string;
+  headers: Record<string, string>;
+  payload: Buffer;
 }
 
 export interface Timestamp {
   seconds: number;
   nanos: number;
+}
+
+export interface Error {
+  code: string;
+  message: string;
+  hint: string;
+}
+
+export interface TopicResult {
+  topic: string;
+  confirmed: number;
+  members: number;
+  error: Error | null;
+  position: string;
+  recovered?: boolean;
+  reason: string;
+}
+
+export interface PublishResponse {
+  id: string;
+  members: number;
+  subscriptions: number;
+  unknown: number;
+  trace: MemberTrace[];
+  copies: number;
+  stored: boolean;
+  repeated: boolean;
+}
+
+export interface MemberTrace {
+  node: string;
+  subscriptions: number;
+  took: Duration | null;
+  interested: boolean;
+}
+
+function writeClientFrame(writer: Writer, it: DeepPartial<ClientFrame>): Writer {
+  if (it.requests) for (const item of it.requests) writeRequest(writer.uint32(10).fork(), item!).ldelim();
+  return writer;
+}
+
+function writeHistoryRequest(writer: Writer, it: DeepPartial<HistoryRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.since != null && it.since !== '') writer.uint32(18).string(String(it.since));
+  if (it.limit) writer.uint32(24).uint32(it.limit);
+  return writer;
+}
+
+function writeListRequest(writer: Writer, it: DeepPartial<ListRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.key != null && it.key !== '') writer.uint32(18).string(String(it.key));
+  if (it.limit) writer.uint32(24).uint32(it.limit);
+  if (it.page != null && it.page !== '') writer.uint32(34).string(String(it.page));
+  return writer;
+}
+
+function writeAcquireLeaseRequest(writer: Writer, it: DeepPartial<AcquireLeaseRequest>): Writer {
+  if (it.name != null && it.name !== '') writer.uint32(10).string(String(it.name));
+  if (it.ttl) writeDuration(writer.uint32(18).fork(), it.ttl).ldelim();
+  if (it.session) writer.uint32(26).bytes(it.session);
+  if (it.owner) writer.uint32(34).bytes(it.owner);
+  if (it.note != null && it.note !== '') writer.uint32(42).string(String(it.note));
+  if (it.wait) writeDuration(writer.uint32(50).fork(), it.wait).ldelim();
+  return writer;
+}
+
+function writeRenewLeaseRequest(writer: Writer, it: DeepPartial<RenewLeaseRequest>): Writer {
+  if (it.name != null && it.name !== '') writer.uint32(10).string(String(it.name));
+  if (it.session) writer.uint32(18).bytes(it.session);
+  if (it.owner) writer.uint32(26).bytes(it.owner);
+  if (it.token) writer.uint32(32).uint64(Math.min(it.token, Number.MAX_SAFE_INTEGER));
+  if (it.ttl) writeDuration(writer.uint32(42).fork(), it.ttl).ldelim();
+  return writer;
+}
+
+function writeReleaseLeaseRequest(writer: Writer, it: DeepPartial<ReleaseLeaseRequest>): Writer {
+  if (it.name != null && it.name !== '') writer.uint32(10).string(String(it.name));
+  if (it.session) writer.uint32(18).bytes(it.session);
+  if (it.owner) writer.uint32(26).bytes(it.owner);
+  if (it.token) writer.uint32(32).uint64(Math.min(it.token, Number.MAX_SAFE_INTEGER));
+  return writer;
+}
+
+function writeRemoveUserRequest(writer: Writer, it: DeepPartial<RemoveUserRequest>): Writer {
+  if (it.user != null && it.user !== '') writer.uint32(10).string(String(it.user));
+  if (it.topic != null) writer.uint32(18).string(String(it.topic));
+  if (it.refuseFor) writeDuration(writer.uint32(26).fork(), it.refuseFor).ldelim();
+  return writer;
+}
+
+function writeRequest(writer: Writer, it: DeepPartial<Request>): Writer {
+  if (it.id) writer.uint32(8).uint64(Math.min(it.id, Number.MAX_SAFE_INTEGER));
+  if (it.hello != null) writeHello(writer.uint32(18).fork(), it.hello).ldelim();
+  if (it.subscribe != null) writeSubscribeRequest(writer.uint32(26).fork(), it.subscribe).ldelim();
+  if (it.unsubscribe != null) writeSubscribeRequest(writer.uint32(34).fork(), it.unsubscribe).ldelim();
+  if (it.publish != null) writePublishRequest(writer.uint32(42).fork(), it.publish).ldelim();
+  if (it.track != null) writeTrackRequest(writer.uint32(50).fork(), it.track).ldelim();
+  if (it.update != null) writeTrackRequest(writer.uint32(58).fork(), it.update).ldelim();
+  if (it.untrack != null) writeUntrackRequest(writer.uint32(66).fork(), it.untrack).ldelim();
+  if (it.watch != null) writeWatchRequest(writer.uint32(74).fork(), it.watch).ldelim();
+  if (it.unwatch != null) writeWatchRequest(writer.uint32(82).fork(), it.unwatch).ldelim();
+  if (it.credit != null) writer.uint32(88).uint32(it.credit);
+  if (it.bye != null) writeBye(writer.uint32(98).fork(), it.bye).ldelim();
+  if (it.joinGroup != null) writer.uint32(106).string(String(it.joinGroup));
+  if (it.call != null) writeCallRequest(writer.uint32(114).fork(), it.call).ldelim();
+  if (it.respond != null) writeCallResponse(writer.uint32(122).fork(), it.respond).ldelim();
+  if (it.stopTaking != null) writeStopTaking(writer.uint32(130).fork(), it.stopTaking).ldelim();
+  if (it.prefetch) writer.uint32(136).uint32(it.prefetch);
+  return writer;
+}
+
+function writeDuration(writer: Writer, it: DeepPartial<Duration>): Writer {
+  if (it.seconds) writer.uint32(8).int64(Math.min(it.seconds, Number.MAX_SAFE_INTEGER));
+  if (it.nanos) writer.uint32(16).int32(it.nanos);
+  return writer;
+}
+
+function writeHello(writer: Writer, it: DeepPartial<Hello>): Writer {
+  if (it.resumeToken) writer.uint32(10).bytes(it.resumeToken);
+  if (it.client != null && it.client !== '') writer.uint32(18).string(String(it.client));
+  if (it.linger) writeDuration(writer.uint32(26).fork(), it.linger).ldelim();
+  if (it.epoch) writer.uint32(32).uint64(Math.min(it.epoch, Number.MAX_SAFE_INTEGER));
+  if (it.overlap) writer.uint32(40).bool(it.overlap);
+  return writer;
+}
+
+function writeSubscribeRequest(writer: Writer, it: DeepPartial<SubscribeRequest>): Writer {
+  if (it.topics) for (const item of it.topics) writer.uint32(10).string(String(item!));
+  if (it.patterns) for (const item of it.patterns) writer.uint32(18).string(String(item!));
+  if (it.since) writeMap(writer, 26, it.since);
+  return writer;
+}
+
+function writePublishRequest(writer: Writer, it: DeepPartial<PublishRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.payload) writer.uint32(18).bytes(it.payload);
+  if (it.text != null && it.text !== '') writer.uint32(26).string(String(it.text));
+  if (it.event != null && it.event !== '') writer.uint32(34).string(String(it.event));
+  if (it.headers) writeMap(writer, 42, it.headers);
+  if (it.confirm) writer.uint32(48).int32({"CONFIRM_NONE":0,"CONFIRM_NODE":1,"CONFIRM_CLUSTER":2}[it.confirm]);
+  if (it.excludeSelf) writer.uint32(56).bool(it.excludeSelf);
+  if (it.onlyNode != null && it.onlyNode !== '') writer.uint32(66).string(String(it.onlyNode));
+  if (it.trace) writer.uint32(72).bool(it.trace);
+  if (it.once != null && it.once !== '') writer.uint32(82).string(String(it.once));
+  return writer;
+}
+
+function writeTrackRequest(writer: Writer, it: DeepPartial<TrackRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.key != null && it.key !== '') writer.uint32(18).string(String(it.key));
+  if (it.id != null && it.id !== '') writer.uint32(26).string(String(it.id));
+  if (it.meta) writer.uint32(34).bytes(it.meta);
+  if (it.revision) writer.uint32(40).uint64(Math.min(it.revision, Number.MAX_SAFE_INTEGER));
+  return writer;
+}
+
+function writeUntrackRequest(writer: Writer, it: DeepPartial<UntrackRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.key != null && it.key !== '') writer.uint32(18).string(String(it.key));
+  if (it.id != null && it.id !== '') writer.uint32(26).string(String(it.id));
+  if (it.linger) writeDuration(writer.uint32(34).fork(), it.linger).ldelim();
+  return writer;
+}
+
+function writeWatchRequest(writer: Writer, it: DeepPartial<WatchRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.countsOnly) writer.uint32(16).bool(it.countsOnly);
+  return writer;
+}
+
+function writeBye(writer: Writer, it: DeepPartial<Bye>): Writer {
+  if (it.keepSession) writer.uint32(8).bool(it.keepSession);
+  return writer;
+}
+
+function writeCallRequest(writer: Writer, it: DeepPartial<CallRequest>): Writer {
+  if (it.topic != null && it.topic !== '') writer.uint32(10).string(String(it.topic));
+  if (it.payload) writer.uint32(18).bytes(it.payload);
+  if (it.event != null && it.event !== '') writer.uint32(26).string(String(it.event));
+  if (it.headers) writeMap(writer, 34, it.headers);
+  if (it.timeoutMs) writer.uint32(40).uint32(it.timeoutMs);
+  return writer;
+}
+
+function writeCallResponse(writer: Writer, it: DeepPartial<CallResponse>): Writer {
+  if (it.replyTo != null && it.replyTo !== '') writer.uint32(10).string(String(it.replyTo));
+  if (it.payload) writer.uint32(18).bytes(it.payload);
+  if (it.error != null && it.error !== '') writer.uint32(26).string(String(it.error));
+  return writer;
+}
+
+function writeStopTaking(writer: Writer, _: DeepPartial<StopTaking>): Writer {
+  return writer;
+}
+
+function readServerFrame(reader: Reader, end: number): ServerFrame {
+  const it: ServerFrame = { events: [] };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.events.push(readEvent(reader, reader.uint32() + reader.pos)); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readHistoryResponse(reader: Reader, end: number): HistoryResponse {
+  const it: HistoryResponse = { batches: [], position: '', recovered: false, reason: '', more: false };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.batches.push(readBatch(reader, reader.uint32() + reader.pos)); break;
+    case 18: it.position = reader.string(); break;
+    case 24: it.recovered = reader.bool(); break;
+    case 34: it.reason = reader.string(); break;
+    case 40: it.more = reader.bool(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readListResponse(reader: Reader, end: number): ListResponse {
+  const it: ListResponse = { entries: [], count: null, nextPage: '', version: '' };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.entries.push(readPresenceEntry(reader, reader.uint32() + reader.pos)); break;
+    case 18: it.count = readCountResponse(reader, reader.uint32() + reader.pos); break;
+    case 26: it.nextPage = reader.string(); break;
+    case 34: it.version = reader.string(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readAcquireLeaseResponse(reader: Reader, end: number): AcquireLeaseResponse {
+  const it: AcquireLeaseResponse = { granted: false, token: 0, owner: EMPTY, held: null };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 8: it.granted = reader.bool(); break;
+    case 16: it.token = toNumber(reader.uint64()); break;
+    case 26: it.owner = reader.bytes() as Buffer; break;
+    case 34: it.held = readLeaseInfo(reader, reader.uint32() + reader.pos); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readRenewLeaseResponse(reader: Reader, end: number): RenewLeaseResponse {
+  const it: RenewLeaseResponse = { token: 0 };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 8: it.token = toNumber(reader.uint64()); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readReleaseLeaseResponse(reader: Reader, end: number): ReleaseLeaseResponse {
+  const it: ReleaseLeaseResponse = {  };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readRemoveUserResponse(reader: Reader, end: number): RemoveUserResponse {
+  const it: RemoveUserResponse = { unconfirmed: [] };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.unconfirmed.push(reader.string()); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readEvent(reader: Reader, end: number): Event {
+  const it: Event = { welcome: undefined, reply: undefined, batch: undefined, gap: undefined, presence: undefined, goAway: undefined, mark: undefined, endpoints: undefined };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.welcome = readWelcome(reader, reader.uint32() + reader.pos); break;
+    case 18: it.reply = readReply(reader, reader.uint32() + reader.pos); break;
+    case 26: it.batch = readBatch(reader, reader.uint32() + reader.pos); break;
+    case 34: it.gap = readGap(reader, reader.uint32() + reader.pos); break;
+    case 42: it.presence = readPresenceEvent(reader, reader.uint32() + reader.pos); break;
+    case 50: it.goAway = readGoAway(reader, reader.uint32() + reader.pos); break;
+    case 58: it.mark = readMark(reader, reader.uint32() + reader.pos); break;
+    case 66: it.endpoints = readEndpoints(reader, reader.uint32() + reader.pos); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readBatch(reader: Reader, end: number): Batch {
+  const it: Batch = { topic: '', origin: '', messages: [] };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.topic = reader.string(); break;
+    case 18: it.origin = reader.string(); break;
+    case 26: it.messages.push(readMessage(reader, reader.uint32() + reader.pos)); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readPresenceEntry(reader: Reader, end: number): PresenceEntry {
+  const it: PresenceEntry = { key: '', id: '', ref: '', prevRef: '', meta: EMPTY, node: '', since: null, firstOfKey: false, lastOfKey: false, orphaned: false, leavesIn: null };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.key = reader.string(); break;
+    case 18: it.id = reader.string(); break;
+    case 26: it.ref = reader.string(); break;
+    case 34: it.prevRef = reader.string(); break;
+    case 42: it.meta = reader.bytes() as Buffer; break;
+    case 50: it.node = reader.string(); break;
+    case 58: it.since = readTimestamp(reader, reader.uint32() + reader.pos); break;
+    case 64: it.firstOfKey = reader.bool(); break;
+    case 72: it.lastOfKey = reader.bool(); break;
+    case 80: it.orphaned = reader.bool(); break;
+    case 90: it.leavesIn = readDuration(reader, reader.uint32() + reader.pos); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readCountResponse(reader: Reader, end: number): CountResponse {
+  const it: CountResponse = { presences: 0, keys: 0 };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 8: it.presences = toNumber(reader.uint64()); break;
+    case 16: it.keys = toNumber(reader.uint64()); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readLeaseInfo(reader: Reader, end: number): LeaseInfo {
+  const it: LeaseInfo = { namespace: '', name: '', token: 0, ttl: null, note: '', since: null, sessionId: '', node: '', state: '' };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.namespace = reader.string(); break;
+    case 18: it.name = reader.string(); break;
+    case 24: it.token = toNumber(reader.uint64()); break;
+    case 34: it.ttl = readDuration(reader, reader.uint32() + reader.pos); break;
+    case 42: it.note = reader.string(); break;
+    case 50: it.since = readTimestamp(reader, reader.uint32() + reader.pos); break;
+    case 58: it.sessionId = reader.string(); break;
+    case 66: it.node = reader.string(); break;
+    case 74: it.state = reader.string(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readWelcome(reader: Reader, end: number): Welcome {
+  const it: Welcome = { sessionId: '', resumeToken: EMPTY, resumed: false, epoch: 0, node: '', endpoints: [] };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.sessionId = reader.string(); break;
+    case 18: it.resumeToken = reader.bytes() as Buffer; break;
+    case 24: it.resumed = reader.bool(); break;
+    case 32: it.epoch = toNumber(reader.uint64()); break;
+    case 42: it.node = reader.string(); break;
+    case 50: it.endpoints.push(reader.string()); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readReply(reader: Reader, end: number): Reply {
+  const it: Reply = { id: 0, error: null, topics: [], publish: null, ref: '', payload: EMPTY };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 8: it.id = toNumber(reader.uint64()); break;
+    case 18: it.error = readError(reader, reader.uint32() + reader.pos); break;
+    case 26: it.topics.push(readTopicResult(reader, reader.uint32() + reader.pos)); break;
+    case 34: it.publish = readPublishResponse(reader, reader.uint32() + reader.pos); break;
+    case 42: it.ref = reader.string(); break;
+    case 50: it.payload = reader.bytes() as Buffer; break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readGap(reader: Reader, end: number): Gap {
+  const it: Gap = { topics: [], origin: '', missing: undefined, reason: 'REASON_UNSPECIFIED', certain: false };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.topics.push(reader.string()); break;
+    case 18: it.origin = reader.string(); break;
+    case 24: it.missing = toNumber(reader.uint64()); break;
+    case 32: it.reason = ({"0":"REASON_UNSPECIFIED","1":"SLOW_SUBSCRIBER","2":"LINK","3":"MEMBER_LOST","4":"RECONNECTED"} as any)[reader.int32()] ?? 'REASON_UNSPECIFIED'; break;
+    case 40: it.certain = reader.bool(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readPresenceEvent(reader: Reader, end: number): PresenceEvent {
+  const it: PresenceEvent = { topic: '', snapshot: false, more: false, joins: [], updates: [], leaves: [], count: null, version: '', reset: false };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.topic = reader.string(); break;
+    case 16: it.snapshot = reader.bool(); break;
+    case 24: it.more = reader.bool(); break;
+    case 34: it.joins.push(readPresenceEntry(reader, reader.uint32() + reader.pos)); break;
+    case 42: it.updates.push(readPresenceEntry(reader, reader.uint32() + reader.pos)); break;
+    case 50: it.leaves.push(readPresenceEntry(reader, reader.uint32() + reader.pos)); break;
+    case 58: it.count = readCountResponse(reader, reader.uint32() + reader.pos); break;
+    case 66: it.version = reader.string(); break;
+    case 72: it.reset = reader.bool(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readGoAway(reader: Reader, end: number): GoAway {
+  const it: GoAway = { reason: '', grace: null, endpoints: [] };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.reason = reader.string(); break;
+    case 18: it.grace = readDuration(reader, reader.uint32() + reader.pos); break;
+    case 26: it.endpoints.push(reader.string()); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readMark(reader: Reader, end: number): Mark {
+  const it: Mark = { topic: '', position: '' };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.topic = reader.string(); break;
+    case 18: it.position = reader.string(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readEndpoints(reader: Reader, end: number): Endpoints {
+  const it: Endpoints = { addresses: [] };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.addresses.push(reader.string()); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readMessage(reader: Reader, end: number): Message {
+  const it: Message = { id: '', seq: 0, time: null, event: '', headers: {}, payload: EMPTY };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.id = reader.string(); break;
+    case 16: it.seq = toNumber(reader.uint64()); break;
+    case 26: it.time = readTimestamp(reader, reader.uint32() + reader.pos); break;
+    case 34: it.event = reader.string(); break;
+    case 42: readEntry(reader, it.headers); break;
+    case 50: it.payload = reader.bytes() as Buffer; break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readTimestamp(reader: Reader, end: number): Timestamp {
+  const it: Timestamp = { seconds: 0, nanos: 0 };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 8: it.seconds = toNumber(reader.int64()); break;
+    case 16: it.nanos = reader.int32(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readDuration(reader: Reader, end: number): Duration {
+  const it: Duration = { seconds: 0, nanos: 0 };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 8: it.seconds = toNumber(reader.int64()); break;
+    case 16: it.nanos = reader.int32(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readError(reader: Reader, end: number): Error {
+  const it: Error = { code: '', message: '', hint: '' };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.code = reader.string(); break;
+    case 18: it.message = reader.string(); break;
+    case 26: it.hint = reader.string(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readTopicResult(reader: Reader, end: number): TopicResult {
+  const it: TopicResult = { topic: '', confirmed: 0, members: 0, error: null, position: '', recovered: undefined, reason: '' };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.topic = reader.string(); break;
+    case 16: it.confirmed = reader.uint32(); break;
+    case 24: it.members = reader.uint32(); break;
+    case 34: it.error = readError(reader, reader.uint32() + reader.pos); break;
+    case 42: it.position = reader.string(); break;
+    case 48: it.recovered = reader.bool(); break;
+    case 58: it.reason = reader.string(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readPublishResponse(reader: Reader, end: number): PublishResponse {
+  const it: PublishResponse = { id: '', members: 0, subscriptions: 0, unknown: 0, trace: [], copies: 0, stored: false, repeated: false };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.id = reader.string(); break;
+    case 16: it.members = reader.uint32(); break;
+    case 24: it.subscriptions = toNumber(reader.uint64()); break;
+    case 32: it.unknown = reader.uint32(); break;
+    case 42: it.trace.push(readMemberTrace(reader, reader.uint32() + reader.pos)); break;
+    case 48: it.copies = reader.uint32(); break;
+    case 56: it.stored = reader.bool(); break;
+    case 64: it.repeated = reader.bool(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
+}
+
+function readMemberTrace(reader: Reader, end: number): MemberTrace {
+  const it: MemberTrace = { node: '', subscriptions: 0, took: null, interested: false };
+  for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
+    case 10: it.node = reader.string(); break;
+    case 16: it.subscriptions = toNumber(reader.uint64()); break;
+    case 26: it.took = readDuration(reader, reader.uint32() + reader.pos); break;
+    case 32: it.interested = reader.bool(); break;
+    default: reader.skipType(tag & 7);
+  }
+  return it;
 }

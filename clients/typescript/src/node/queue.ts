@@ -42,23 +42,32 @@ export class EventQueue<Event> {
       this.bytes += bytes;
     }
     this.wake?.();
+    this.wake = undefined;
   }
 
   /** Returns the next event, or `undefined` after `close`. Throws the error of `close`. */
   async next(): Promise<Event | Overflow | undefined> {
-    while (this.length === 0) {
-      if (this.overflow) {
-        const { overflow } = this;
-        this.overflow = undefined;
-        return overflow;
-      }
-      if (this.end?.error) throw this.end.error;
-      if (this.end) return undefined;
-      await new Promise<void>((resolve) => {
-        this.wake = resolve;
-      });
-    }
-    return this.shift();
+    while (!this.isReady) await this.news();
+    return this.take();
+  }
+
+  /** Whether `take` has a result. */
+  get isReady(): boolean {
+    return !this.isEmpty || this.end !== undefined;
+  }
+
+  /** Resolves with the next event or the end. */
+  news(): Promise<void> {
+    return new Promise((resolve) => (this.wake = resolve));
+  }
+
+  /** Like `next`, for a queue that is ready. */
+  take(): Event | Overflow | undefined {
+    if (this.length > 0) return this.shift();
+    const { overflow } = this;
+    this.overflow = undefined;
+    if (!overflow && this.end?.error) throw this.end.error;
+    return overflow;
   }
 
   /** Ends the queue after the events that it has. */
@@ -76,7 +85,8 @@ export class EventQueue<Event> {
     this.items[this.first] = undefined;
     this.first += 1;
     this.bytes -= bytes;
-    if (this.first > 1000 && this.first * 2 > this.items.length) {
+    if (this.length === 0) this.first = this.items.length = 0;
+    else if (this.first > 1000 && this.first * 2 > this.items.length) {
       this.items = this.items.slice(this.first);
       this.first = 0;
     }

@@ -51,13 +51,14 @@ export class Router implements SessionListener {
   }
 
   messages({ topic, messages }: proto.Batch): void {
-    const receivers = new Set(this.names.topics.get(topic));
+    let receivers = this.names.topics.get(topic);
     for (const [pattern, subscriptions] of this.names.patterns) {
-      if (matches(pattern, topic)) subscriptions.forEach((subscription) => receivers.add(subscription));
+      if (matches(pattern, topic)) receivers = receivers ? new Set([...receivers, ...subscriptions]) : subscriptions;
     }
+    if (!receivers) return;
     for (const sent of messages) {
       const message = toMessage(topic, sent);
-      receivers.forEach((subscription) => subscription.push(message, topic, sent.payload.length));
+      for (const subscription of receivers) subscription.push(message, topic, sent.payload.length);
     }
   }
 

@@ -1,15 +1,16 @@
 import { WaxwingError } from '../errors.js';
 import { invitesRepeat, ONCE_SECONDS } from '../once.js';
-import { Attachment, Unsent } from './attachment.js';
+import { Attachment, tooLate, Unsent } from './attachment.js';
 import { explain } from './diagnose.js';
+import { NoConnection } from './dial.js';
 import { Duplicates } from './duplicates.js';
 import { Interest, type Kind } from './interest.js';
 import { Losses } from './losses.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
-import { callError, NoConnection, FLUSH, type Connection } from './rpc.js';
+import { callError, FLUSH, type Connection } from './rpc.js';
 import type { Settings } from './settings.js';
-import { Backoff, toDuration, waitAtMost, within } from './time.js';
+import { Backoff, toDuration, waitAtMost } from './time.js';
 
 export const CLIENT = 'waxwing-client (Node.js)';
 /** Time limits in milliseconds. */
@@ -108,9 +109,7 @@ export class Session {
       const attachment = await this.attached(end);
       if (!isCurrent()) throw new WaxwingError('not_owner', 'a later request has replaced this one');
       try {
-        return await within((end - performance.now()) / 1000, attachment.ask(body, { isRepeatable }), () =>
-          tooLate(isRepeatable),
-        );
+        return await attachment.ask(body, isRepeatable, end);
       } catch (error) {
         if (!(error instanceof Unsent)) throw error;
         if (this.current === attachment) this.use(undefined);
@@ -345,8 +344,9 @@ export class Session {
     if (batch) {
       const { topic, origin } = batch;
       const messages = batch.messages.filter(({ id }) => this.duplicates.isNew(topic, origin, id));
-      messages.forEach(({ id }) => interest.positions.receive(topic, id));
-      if (messages.length > 0) listener.messages({ topic, origin, messages });
+      if (messages.length === 0) return;
+      interest.positions.receive(topic, messages.at(-1)!.id);
+      listener.messages({ topic, origin, messages });
     } else if (reply) this.receivePositions(attachment, reply);
     else if (mark) {
       if (!listener.wants(mark.topic)) return;
@@ -379,10 +379,4 @@ export class Session {
     }
     missed.forEach((names, why) => this.listener.gap(names, why));
   }
-}
-
-function tooLate(isRepeatable: boolean): WaxwingError {
-  const text = 'the node has not answered in time';
-  if (isRepeatable) return new WaxwingError('timeout', text);
-  return new WaxwingError('outcome_unknown', `${text}; the message may or may not have been published`);
 }

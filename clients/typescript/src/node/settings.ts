@@ -1,7 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
-import * as grpc from '@grpc/grpc-js';
 import { checkPlain, findApp, isPublic, NODE_NAME, type AppOptions } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { fromFiles } from '../files.js';
@@ -49,7 +48,7 @@ export interface Settings {
   addresses: string[];
   /** These two functions read their files again. */
   tls?: () => Tls;
-  metadata: () => grpc.Metadata;
+  headers: () => Record<string, string>;
   namespace?: string;
   linger?: number;
   timeout: number;
@@ -88,17 +87,13 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
     return found;
   };
   const isSecure = pinned || (options.tls ?? (ca || options.cert));
-  const tls = isSecure ? fromFiles([ca, options.cert, options.certKey], readTls, warn) : undefined;
+  const roots = ca ?? (pinned ? undefined : process.env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH']); // as gRPC's libraries
+  const tls = isSecure ? fromFiles([roots, options.cert, options.certKey], readTls, warn) : undefined;
   const namespace = checkTenant(options.namespace?.trim() || undefined);
-  const metadata = () => {
-    const headers = new grpc.Metadata();
-    for (const header of Object.entries(accessHeaders(currentKey() || app?.key, namespace))) headers.set(...header);
-    return headers;
-  };
   return {
     addresses: given.length > 0 ? given : (app?.grpc ?? ['127.0.0.1:7400']),
     tls,
-    metadata,
+    headers: () => accessHeaders(currentKey() || app?.key, namespace),
     namespace,
     linger: options.linger,
     onUnconfirmed: options.onUnconfirmed,

@@ -48,6 +48,8 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
   private readonly forgetSignal: () => void;
   /** Whether earlier messages come first. */
   private isBehind: boolean;
+  /** The same as the signal of `cancelling`, which is slow to read. */
+  private isCancelled = false;
 
   /** @internal */
   constructor(
@@ -86,6 +88,7 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
 
   /** @internal Ends the subscription and its loop at once. */
   cancel(): void {
+    this.isCancelled = true;
     this.cancelling.abort();
     this.close();
   }
@@ -145,8 +148,9 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
         for (const topic of new Set(this.topics)) yield* this.readHistory(topic, this.since);
         this.isBehind = false;
       }
-      while (!this.cancelling.signal.aborted) {
-        const event = await this.queue.next();
+      while (!this.isCancelled) {
+        while (!this.queue.isReady) await this.queue.news();
+        const event = this.queue.take();
         if (event === undefined) return;
         const { type, topic, id } = event as Message | (Overflow & { topic: string; id: string });
         if (type === 'overflow') yield* this.recover(event as Overflow);

@@ -15,14 +15,22 @@ export interface Deferred<T> {
   reject: (error: Error) => void;
 }
 
-/** A promise that others settle. Nobody needs to wait for it. */
-export function deferred<T>(): Deferred<T> {
-  let settle!: Omit<Deferred<T>, 'promise'>;
-  const promise = new Promise<T>((resolve, reject) => {
-    settle = { resolve, reject };
+/** A promise that others settle. */
+export function settleable<T>(): Deferred<T> {
+  let resolve!: Deferred<T>['resolve'];
+  let reject!: Deferred<T>['reject'];
+  const promise = new Promise<T>((fulfil, fail) => {
+    resolve = fulfil;
+    reject = fail;
   });
-  promise.catch(() => {}); // Node.js ends the process if a rejected promise has no handler
-  return { promise, ...settle };
+  return { promise, resolve, reject };
+}
+
+/** Like `settleable`, for a promise that may have no handler. */
+export function deferred<T>(): Deferred<T> {
+  const result = settleable<T>();
+  result.promise.catch(() => {}); // Node.js ends the process if a rejected promise has no handler
+  return result;
 }
 
 /** Returns the result of `promise`, or throws `late()` if it takes too long. */

@@ -28,8 +28,9 @@ const TOLERATED = ['confirm', 'linger', 'onUnconfirmed'];
 
 export function checkValues(options: object | null, names: readonly string[]): void {
   for (const name of names) {
-    const [value, rule] = [(options as Record<string, unknown> | null)?.[name], RULES[name]];
-    if (value === undefined || value === null || !rule || rule[1](value)) continue;
+    const value = (options as Record<string, unknown> | null)?.[name];
+    const rule = value === undefined || value === null ? undefined : RULES[name];
+    if (!rule || rule[1](value)) continue;
     const [text, hint] = [`the option '${name}' has a wrong value`, `pass ${rule[0]}`];
     if (!TOLERATED.includes(name)) throw new WaxwingError('invalid', text, hint);
     warnOnce(`${text}; ${hint}`);

@@ -53,7 +53,7 @@ test('Ctrl-C ends a loop without an error', async () => {
 test('HTTP client does not load gRPC', async () => {
   const program = `
     const { http } = require('waxwing-client');
-    http().publish('t', 'x').then(() => console.log(Object.keys(require.cache).filter((file) => file.includes('grpc')).length));`;
+    http().publish('t', 'x').then(() => console.log(Object.keys(require.cache).filter((file) => file.includes('protobuf')).length));`;
   assert.deepEqual(await run(program, { type: 'commonjs' }).then(({ output, errors }) => [output, errors]), [
     '0\n',
     '',
