@@ -208,7 +208,7 @@ func (c *Client) ready(ctx context.Context, current **stream) (*stream, error) {
 		return nil, err
 	}
 	err := c.wait(ctx, &c.changed, func() bool {
-		return c.isClosed || (*current).isOpen() && (*current).queued <= queueBytesMax
+		return c.isClosed || (*current).hasSpace()
 	})
 	switch {
 	case c.isClosed:

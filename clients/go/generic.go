@@ -13,6 +13,13 @@ func either[T comparable](value, fallback T) T {
 	return value
 }
 
+func least(one, other int) int {
+	if one < other {
+		return one
+	}
+	return other
+}
+
 func has[T comparable](items []T, wanted T) bool {
 	for _, item := range items {
 		if item == wanted {
@@ -27,7 +34,11 @@ func clone[T any](items []T) []T { return append([]T(nil), items...) }
 // shift removes the first item, and releases its memory.
 func shift[T any](items *[]T) (first T) {
 	first, (*items)[0] = (*items)[0], first
-	*items = (*items)[1:]
+	if len(*items) == 1 {
+		*items = (*items)[:0] // The next append needs no allocation.
+	} else {
+		*items = (*items)[1:]
+	}
 	return first
 }
 

@@ -66,6 +66,12 @@ func (c *Client) PublishWith(
 		Topic: topic, Payload: data, Event: options.Event, Headers: c.traced(ctx, options.Headers),
 		Confirm: confirm, ExcludeSelf: options.ExcludeSelf, Once: options.Once,
 	}
+	message := &pb.Request{Kind: &pb.Request_Publish{Publish: publish}}
+	if options.Confirm == ConfirmNone && options.Once == "" && ctx.Err() == nil {
+		if isReady, err := c.tellIfReady(message); isReady {
+			return Published{}, err
+		}
+	}
 	ctx, leave := c.enter(ctx)
 	defer leave()
 	if options.Once != "" {
@@ -74,7 +80,6 @@ func (c *Client) PublishWith(
 		ctx, cancel = context.WithTimeout(ctx, onceMax)
 		defer cancel()
 	}
-	message := &pb.Request{Kind: &pb.Request_Publish{Publish: publish}}
 	for isUnknown := false; ; c.pause() {
 		reply, err := c.send(ctx, &c.session.sender, message, publish.Confirm != pb.Confirm_CONFIRM_NONE)
 		if err == nil {
@@ -89,6 +94,16 @@ func (c *Client) PublishWith(
 		}
 		isUnknown = isUnknown || errors.Is(err, ErrOutcomeUnknown)
 	}
+}
+
+// tellIfReady queues a message if that needs no waiting, and so no timer.
+func (c *Client) tellIfReady(message *pb.Request) (isReady bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.isClosed || !c.session.sender.hasSpace() {
+		return false, nil
+	}
+	return true, c.session.sender.tell(message)
 }
 
 // send gives a request to at most one node.

@@ -24,6 +24,7 @@ const (
 	byeMax        = 2 * time.Second
 	flushMax      = time.Minute // for the end of a stream; a silent connection fails sooner
 	frameBytesMax = 64 << 20
+	windowBytes   = 4 << 20
 	batchBytesMax = 256 << 10 // of requests that share a frame
 	queueBytesMax = 1 << 20   // above this, callers wait
 	heldBytesMax  = 32 << 20  // of events that wait while the client moves
@@ -88,6 +89,8 @@ func (c *Client) dial(ctx context.Context, address string) (*stream, error) {
 	}
 	conn, err := grpc.Dial("passthrough:///"+address, security,
 		grpc.WithNoProxy(), grpc.WithDisableRetry(),
+		// Without fixed windows, gRPC measures the line with a ping for nearly each small frame.
+		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
 			Time: 10 * time.Second, Timeout: 5 * time.Second,
@@ -143,6 +146,8 @@ func (s *stream) establish(ctx context.Context, limit time.Duration, isDone func
 }
 
 func (s *stream) isOpen() bool { return s != nil && !s.isEnded && !s.hasBye }
+
+func (s *stream) hasSpace() bool { return s.isOpen() && s.queued <= queueBytesMax }
 
 func (s *stream) isIdle() bool { return len(s.pending) == 0 }
 
@@ -336,10 +341,11 @@ func (s *stream) finish(failure error) {
 func (s *stream) write(life context.Context) {
 	c := s.client
 	for c.wait(life, &s.writable, func() bool { return len(s.queue) > 0 }) == nil && !s.isEnded {
-		var joined []byte // Encoded frames can be joined, because they are lists.
+		// Encoded frames can be joined, because they are lists.
+		joined := make([]byte, 0, least(s.queued, batchBytesMax))
 		for len(s.queue) > 0 {
 			size := len(joined) + len(s.queue[0].frame)
-			if joined != nil && (size > batchBytesMax || size > s.frameMax) {
+			if len(joined) > 0 && (size > batchBytesMax || size > s.frameMax) {
 				break
 			}
 			r := shift(&s.queue)

@@ -198,9 +198,14 @@ func (t *topics) receive(batch *pb.Batch) {
 }
 
 // subscriptions returns the receivers of a topic. With orPattern, a pattern also stands for itself.
+// The caller must not change the result.
 func (t *topics) subscriptions(name string, orPattern bool) map[*Subscription]bool {
+	it := t.exact[name]
+	if it != nil && len(t.patterns) == 0 {
+		return it.subscriptions
+	}
 	found := map[*Subscription]bool{}
-	if it := t.exact[name]; it != nil {
+	if it != nil {
 		it.addTo(found)
 	}
 	for glob, it := range t.patterns {
