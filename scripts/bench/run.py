@@ -28,6 +28,7 @@ from measurements import (
     abuse,
     changes,
     churn,
+    clients,
     compare,
     compression,
     cost,
@@ -88,6 +89,9 @@ def command_line() -> argparse.ArgumentParser:
         ("--modes", compare.MODES, ",".join(compare.MODES)),
     ):
         command.add_argument(option, type=some_of(parts), default=default, help=shown)
+    add("clients", clients.measure, clients.LANGUAGES, seconds=1.0, rounds=5).add_argument(
+        "--modes", type=some_of(clients.MODES), default=",".join(clients.MODES), help=shown
+    )
     add("groups", groups.measure, seconds=1, rounds=3, prefetch=16_384)
     add("throughput", throughput.measure, seconds=5.0)
     sizes = {"presences": 100_000, "attachments": 2_000, "sessions": 1_000}

@@ -63,6 +63,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   churn       pages that move between 48 nodes, some of which are killed
   stored      publishes that wait for the disk, beside JetStream and Redis Streams
   compare     Waxwing, Redis, Valkey, NATS and Bun take turns under the same load
+  clients     the application's CPU time for a message, beside the clients of Redis and NATS
   groups      deliveries to a group and the time of a request, beside NATS
   compression bytes and CPU time of a delivery to 1,000 pages, with and without it
   throughput  messages and deliveries per second
@@ -218,8 +219,11 @@ pub(crate) fn bench(arguments: &[&str]) -> Result<()> {
             if !wants_help && matches!(*name, "compare" | "groups" | "neighbour" | "scale") {
                 bench.env("LOAD_GENERATOR", build.example_path("load-generator")?);
             }
-            if !wants_help && matches!(*name, "compare" | "groups") {
+            if !wants_help && matches!(*name, "compare" | "groups" | "clients") {
                 bench.env("PATH", path_with(install_other_servers(rest)?));
+            }
+            if !wants_help && *name == "clients" {
+                apt::install(&[suite::GO, suite::GO_GRPC])?;
             }
             bench.args(["scripts/bench/run.py", name]).args(rest).envs(node).replace()
         }

@@ -48,6 +48,11 @@ pub(crate) const POSTGRESQL: Need = apt::optional(
         || ls /usr/local/opt/*/bin/initdb || command -v initdb",
     "postgresql",
 );
+pub(crate) const GO: Need = apt::required("command -v go", "golang-go");
+pub(crate) const GO_GRPC: Need = apt::required(
+    "test -d /usr/share/gocode/src/google.golang.org/grpc",
+    "golang-google-grpc-dev golang-google-protobuf-dev golang-github-golang-protobuf-1-5-dev",
+);
 pub(crate) const PGBOUNCER: Need = apt::optional("command -v pgbouncer", "pgbouncer");
 pub(crate) const OPENSSL: Need = apt::optional("command -v openssl", "openssl");
 pub(crate) const GIT: Need = apt::optional("command -v git", "git");

@@ -52,6 +52,17 @@ def call(*command: object) -> None:
     subprocess.run(list(map(str, command)), cwd=ROOT, stdout=sys.stderr, check=True)
 
 
+def released_sources(commit: str) -> Path:
+    """Returns the folder with the sources of a release. Its client for Node.js is built."""
+    released = CACHE / commit
+    if not (released / "clients/typescript/dist/esm/index.js").exists():
+        released.mkdir(parents=True, exist_ok=True)
+        call("git", "archive", "--output", released / "sources.tar", commit)
+        call("tar", "-xf", released / "sources.tar", "-C", released)
+        call("npm", "--prefix", released / "clients/typescript", "ci", "--no-audit", "--no-fund")
+    return released
+
+
 def prepare(part: str) -> None:
     """Installs Celery, or the clients of the release, unless an earlier run has done so."""
     if part == "supervised":
@@ -60,12 +71,7 @@ def prepare(part: str) -> None:
             call(sys.executable, "-m", "pip", "install", *flags, f"celery[redis]=={CELERY}")
         progress(f"Python {sys.version.split()[0]}, Celery {CELERY}")
         return
-    released = CACHE / COMMIT
-    if not (released / "clients/typescript/dist/esm/index.js").exists():
-        released.mkdir(parents=True, exist_ok=True)
-        call("git", "archive", "--output", released / "sources.tar", COMMIT)
-        call("tar", "-xf", released / "sources.tar", "-C", released)
-        call("npm", "--prefix", released / "clients/typescript", "ci", "--no-audit", "--no-fund")
+    released_sources(COMMIT)
     if "RELEASED_BIN" not in os.environ:
         progress(f"without RELEASED_BIN, the workers of {RELEASE} use the current node")
 

@@ -313,11 +313,8 @@ const DEBIAN: &[Need] = &[
         "puma ruby-railties ruby-activerecord ruby-activejob ruby-sqlite3",
     ),
     // For the Go client.
-    required("command -v go", "golang-go"),
-    required(
-        "test -d /usr/share/gocode/src/google.golang.org/grpc",
-        "golang-google-grpc-dev golang-google-protobuf-dev golang-github-golang-protobuf-1-5-dev",
-    ),
+    suite::GO,
+    suite::GO_GRPC,
     required(
         "command -v protoc && command -v protoc-gen-go && test -d /usr/include/google/protobuf",
         "protobuf-compiler protoc-gen-go libprotobuf-dev",
@@ -339,7 +336,7 @@ const DEBIAN: &[Need] = &[
 
 /// The scripts that have type annotations and follow the rules of the Python client.
 const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
-    scripts/bench/measurements \
+    scripts/bench/measurements scripts/bench/clients/app.py \
     scripts/checks/nodes.py scripts/checks/postgres.py scripts/checks/database_faults.py \
     scripts/checks/state_faults.py scripts/checks/database_run scripts/checks/cluster_checks.py \
     scripts/checks/deploy_nodes.py scripts/checks/released_clients.py \
@@ -569,7 +566,8 @@ fn frameworks() -> Result<()> {
 }
 
 fn contract() -> Result<()> {
-    eslint("scripts/checks/client_contract").and(python("scripts/checks/contract.py"))
+    let linted = eslint("scripts/checks/client_contract").and(eslint("scripts/bench/clients"));
+    linted.and(python("scripts/checks/contract.py"))
 }
 
 fn troubles() -> Result<()> {
