@@ -2,6 +2,7 @@ package waxwing
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -65,4 +66,27 @@ func TestCancelledUnsentCallsNeverHappen(t *testing.T) {
 		c.is(err, ErrNoNode)
 		c.is(err, context.Canceled)
 	}
+}
+
+// sendCounter counts the frames of a stream.
+type sendCounter struct {
+	grpc.ClientStream
+	frames atomic.Int64
+}
+
+func (s *sendCounter) SendMsg(frame any) error {
+	s.frames.Add(1)
+	return s.ClientStream.SendMsg(frame)
+}
+
+func TestClientWithoutRequestsSendsFrames(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	client.mu.Lock()
+	s := client.session.newest
+	counter := &sendCounter{ClientStream: s.rpc}
+	s.rpc = counter
+	client.mu.Unlock()
+	c.until("the client sends a frame", func() bool { return counter.frames.Load() > 0 })
+	c.publish(client, "a", "the node has accepted the frame")
 }

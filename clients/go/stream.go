@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	connectMax    = 2 * time.Second
-	handshakeMax  = 5 * time.Second
-	byeMax        = 2 * time.Second
-	flushMax      = time.Minute // for the end of a stream; a silent connection fails sooner
-	frameBytesMax = 64 << 20
-	windowBytes   = 4 << 20
-	batchBytesMax = 256 << 10 // of requests that share a frame
-	queueBytesMax = 1 << 20   // above this, callers wait
-	heldBytesMax  = 32 << 20  // of events that wait while the client moves
+	connectMax     = 2 * time.Second
+	handshakeMax   = 5 * time.Second
+	keepAlivePause = 5 * time.Second
+	byeMax         = 2 * time.Second
+	flushMax       = time.Minute // for the end of a stream; a silent connection fails sooner
+	frameBytesMax  = 64 << 20
+	windowBytes    = 4 << 20
+	batchBytesMax  = 256 << 10 // of requests that share a frame
+	queueBytesMax  = 1 << 20   // above this, callers wait
+	heldBytesMax   = 32 << 20  // of events that wait while the client moves
 )
 
 type stream struct {
@@ -89,7 +90,7 @@ func (c *Client) dial(ctx context.Context, address string) (*stream, error) {
 	}
 	conn, err := grpc.Dial("passthrough:///"+address, security,
 		grpc.WithNoProxy(), grpc.WithDisableRetry(),
-		// Without fixed windows, gRPC measures the line with a ping for nearly each small frame.
+		// Without fixed windows, gRPC estimates the bandwidth with a ping for nearly each frame.
 		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax)),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{
@@ -203,6 +204,19 @@ func (s *stream) fence() *request {
 	r := s.ask(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: nothing}}, nil)
 	r.isFence = true
 	return r
+}
+
+// keepAlive sends empty frames. The node ends a silent connection, and its ping may wait behind
+// messages.
+func (s *stream) keepAlive() {
+	time.AfterFunc(keepAlivePause, func() {
+		s.client.mu.Lock()
+		defer s.client.mu.Unlock()
+		if s.isOpen() {
+			s.enqueue(&request{})
+			s.keepAlive()
+		}
+	})
 }
 
 func marshal(message proto.Message) ([]byte, error) {
@@ -408,6 +422,7 @@ func (s *stream) onEvent(event *pb.Event) {
 	switch kind := event.Kind.(type) {
 	case *pb.Event_Welcome:
 		s.welcome, c.endpoints = kind.Welcome, kind.Welcome.Endpoints
+		s.keepAlive()
 		headers, _ := s.rpc.Header() // They have arrived before this event.
 		for _, text := range headers.Get("waxwing-frame-max") {
 			if size, err := strconv.Atoi(text); err == nil {
