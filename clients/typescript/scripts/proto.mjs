@@ -85,7 +85,7 @@ function readField(field) {
   if (isMessage(field)) value = `read${field.resolvedType.name}(reader, reader.uint32() + reader.pos)`;
   else if (names) value = `(${JSON.stringify(field.resolvedType.valuesById)} as any)[reader.int32()] ?? '${names[0]}'`;
   else if (field.type.endsWith('64')) value = `toNumber(${value})`;
-  else if (field.type === 'bytes') value += ' as Buffer';
+  else if (field.type === 'bytes') value = 'readBytes(reader)';
   const statement = field.map ? `readEntry(reader, ${name})` : field.repeated ? `${name}.push(${value})` : `${name} = ${value}`;
   return `case ${tag(field)}: ${statement}; break;`;
 }
@@ -121,7 +121,7 @@ const entry = (method) =>
 
 const text = `// Written by \`npm run proto\` from the files in proto/waxwing/v1. Do not change it by hand.
 /* eslint-disable */
-import { EMPTY, readEntry, toNumber, writeMap, type DeepPartial, type Method, type Reader, type Writer } from './wire.js';
+import { EMPTY, readBytes, readEntry, toNumber, writeMap, type DeepPartial, type Method, type Reader, type Writer } from './wire.js';
 
 /** Requests and answers, by method. */
 export interface Calls {

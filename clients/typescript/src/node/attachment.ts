@@ -22,7 +22,7 @@ const CONFIRM_DELAY = 500;
 const KEEP_ALIVE = 5000;
 /** Bytes that wait for the connection. Above this, `tell` waits. */
 const QUEUED_MAX = 1 << 20;
-/** Least milliseconds between two searches for requests that are past their deadline. */
+/** Minimum milliseconds between two searches for requests that are past their deadline. */
 const EXPIRY_STEP = 50;
 
 type Body = Omit<DeepPartial<Request>, 'id'>;

@@ -58,6 +58,7 @@ function diagnose(address: string, tls: Tls | undefined): Promise<Finding> {
           port,
           servername: isIP(host) ? '' : host,
           ALPNProtocols: ['h2'],
+          rejectUnauthorized: true,
           ...tls,
         })
       : connectTcp({ host, port });

@@ -10,8 +10,9 @@ import { within } from './time.js';
 
 /** A node can continue to send while the updates of the window wait behind publishes. */
 const WINDOW = 4 << 20;
-/** Seconds after which the next IP address of a host is tried too. */
+/** Seconds after which the next IP address of a host is tried too, and after which all are given up. */
 const NEXT_TRY = 0.25;
+const LAST_TRY = 20;
 
 export interface Dialed {
   http2: ClientHttp2Session;
@@ -35,7 +36,7 @@ export async function dial(address: string, tls: Tls | undefined, signal: AbortS
       const next = Promise.race([Promise.any(tries), tries.at(-1)]);
       if (await within(NEXT_TRY, next, () => new Error()).catch(() => false)) break;
     }
-    const dialed = await Promise.any(tries);
+    const dialed = await within(LAST_TRY, Promise.any(tries), () => new Error('no answer in time'));
     sockets.delete(dialed.socket);
     return dialed;
   } catch (error) {
@@ -57,8 +58,9 @@ function openSocket(host: string, ip: string, port: number, tls: Tls | undefined
     // Server names are for host names only, and Node.js warns about others.
     servername: isIP(name) ? 'waxwing' : name,
     checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
-    // NODE_TLS_REJECT_UNAUTHORIZED must not turn off the check of the app's authority.
-    ...(tls.servername ? { rejectUnauthorized: true } : {}),
+    // NODE_TLS_REJECT_UNAUTHORIZED must not turn the check off.
+    rejectUnauthorized: true,
+    ciphers: process.env['GRPC_SSL_CIPHER_SUITES'],
   });
 }
 

@@ -1,6 +1,6 @@
 // Written by `npm run proto` from the files in proto/waxwing/v1. Do not change it by hand.
 /* eslint-disable */
-import { EMPTY, readEntry, toNumber, writeMap, type DeepPartial, type Method, type Reader, type Writer } from './wire.js';
+import { EMPTY, readBytes, readEntry, toNumber, writeMap, type DeepPartial, type Method, type Reader, type Writer } from './wire.js';
 
 /** Requests and answers, by method. */
 export interface Calls {
@@ -547,7 +547,7 @@ function readAcquireLeaseResponse(reader: Reader, end: number): AcquireLeaseResp
   for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
     case 8: it.granted = reader.bool(); break;
     case 16: it.token = toNumber(reader.uint64()); break;
-    case 26: it.owner = reader.bytes() as Buffer; break;
+    case 26: it.owner = readBytes(reader); break;
     case 34: it.held = readLeaseInfo(reader, reader.uint32() + reader.pos); break;
     default: reader.skipType(tag & 7);
   }
@@ -614,7 +614,7 @@ function readPresenceEntry(reader: Reader, end: number): PresenceEntry {
     case 18: it.id = reader.string(); break;
     case 26: it.ref = reader.string(); break;
     case 34: it.prevRef = reader.string(); break;
-    case 42: it.meta = reader.bytes() as Buffer; break;
+    case 42: it.meta = readBytes(reader); break;
     case 50: it.node = reader.string(); break;
     case 58: it.since = readTimestamp(reader, reader.uint32() + reader.pos); break;
     case 64: it.firstOfKey = reader.bool(); break;
@@ -657,7 +657,7 @@ function readWelcome(reader: Reader, end: number): Welcome {
   const it: Welcome = { sessionId: '', resumeToken: EMPTY, resumed: false, epoch: 0, node: '', endpoints: [] };
   for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
     case 10: it.sessionId = reader.string(); break;
-    case 18: it.resumeToken = reader.bytes() as Buffer; break;
+    case 18: it.resumeToken = readBytes(reader); break;
     case 24: it.resumed = reader.bool(); break;
     case 32: it.epoch = toNumber(reader.uint64()); break;
     case 42: it.node = reader.string(); break;
@@ -675,7 +675,7 @@ function readReply(reader: Reader, end: number): Reply {
     case 26: it.topics.push(readTopicResult(reader, reader.uint32() + reader.pos)); break;
     case 34: it.publish = readPublishResponse(reader, reader.uint32() + reader.pos); break;
     case 42: it.ref = reader.string(); break;
-    case 50: it.payload = reader.bytes() as Buffer; break;
+    case 50: it.payload = readBytes(reader); break;
     default: reader.skipType(tag & 7);
   }
   return it;
@@ -749,7 +749,7 @@ function readMessage(reader: Reader, end: number): Message {
     case 26: it.time = readTimestamp(reader, reader.uint32() + reader.pos); break;
     case 34: it.event = reader.string(); break;
     case 42: readEntry(reader, it.headers); break;
-    case 50: it.payload = reader.bytes() as Buffer; break;
+    case 50: it.payload = readBytes(reader); break;
     default: reader.skipType(tag & 7);
   }
   return it;

@@ -37,8 +37,7 @@ export function decoder<Answer>({ read }: Pick<Method<unknown, Answer>, 'read'>)
     chunks.push(chunk);
     length += chunk.length;
     if (length < needed) return answers;
-    // Always a copy, because a queued payload would keep the complete buffer of the socket.
-    const bytes = Buffer.concat(chunks, length);
+    const bytes = chunks.length === 1 ? chunk : Buffer.concat(chunks, length);
     const reader = new protobuf.BufferReader(bytes);
     for (let at = 0; ; at += needed) {
       needed = length - at < PREFIX ? PREFIX : PREFIX + bytes.readUInt32BE(at + 1);
@@ -52,6 +51,15 @@ export function decoder<Answer>({ read }: Pick<Method<unknown, Answer>, 'read'>)
       answers.push(read(reader, at + needed));
     }
   };
+}
+
+/** Returns a copy, because a slice would keep the complete chunk in memory. */
+export function readBytes(reader: Reader): Buffer {
+  const length = reader.uint32();
+  reader.skip(length);
+  const bytes = Buffer.allocUnsafe(length);
+  (reader.buf as Buffer).copy(bytes, 0, reader.pos - length, reader.pos);
+  return bytes;
 }
 
 export function toNumber(long: protobuf.Long | number): number {

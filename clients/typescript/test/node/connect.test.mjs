@@ -128,3 +128,10 @@ test('settings come from the environment', async () => {
     }
   }
 });
+
+test('environment turns no check of a certificate off', async (t) => {
+  process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';
+  t.after(() => delete process.env.NODE_TLS_REJECT_UNAUTHORIZED);
+  const { message } = await failure(secure.grpc[0], { tls: true, keyFile: secure.keyFile });
+  assert.match(message, /the certificate is not trusted/);
+});

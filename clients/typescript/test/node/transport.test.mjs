@@ -25,7 +25,7 @@ function withPrefix(bytes) {
   return Buffer.concat([prefix, bytes]);
 }
 
-test('library reads the requests', () => {
+test('proto-loader decodes encoded requests', () => {
   const publish = { topic: 'é', payload: Buffer.alloc(300, 7), headers: { a: 'b' }, confirm: 'CONFIRM_CLUSTER' };
   const requests = [
     { id: 2 ** 40, publish: { ...publish, excludeSelf: true } },
@@ -110,7 +110,7 @@ test('call after a GOAWAY opens another connection', async (t) => {
   assert.equal(sessions.size, 2);
 });
 
-test('connection skips addresses that refuse or hang', async (t) => {
+test('connection skips addresses that refuse or hang', { skip: process.platform !== 'linux' && 'needs 127.0.0.3' }, async (t) => {
   const port = await serve(t, (stream) => answer(stream, EMPTY, OK));
   const silent = createTcpServer((socket) => socket.resume()).listen(port, '127.0.0.3');
   t.after(() => silent.close());
