@@ -7,7 +7,7 @@ import asyncio
 import pytest
 from scenario import new_topic, scenario, take
 
-from waxwing_client import Gap, Message, WaxwingError, connect
+from waxwing_client import Gap, Message, Published, WaxwingError, connect
 from waxwing_client.session import queue
 from waxwing_client.testing import Cluster
 
@@ -131,3 +131,10 @@ async def test_closed_client_ends_loops_and_refuses_calls(cluster: Cluster) -> N
     with pytest.raises(WaxwingError) as raised:
         await client.publish("room", "x")
     assert raised.value.code == "closed"
+
+
+@scenario
+async def test_confirmation_equals_constructed_one(cluster: Cluster) -> None:
+    async with connect(*cluster.grpc) as client:
+        published = await client.publish("confirmation", "")
+    assert vars(published) == vars(Published(published.id, 0, published.members))

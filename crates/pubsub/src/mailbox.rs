@@ -390,8 +390,8 @@ fn wake(waker: Option<Waker>) {
 }
 
 impl Mailbox {
-    /// Takes queued entries as one buffer of about `bytes_max` bytes. `join` makes it, unless there
-    /// is only one entry. Returns `Err` if the mailbox is closed and has no more entries.
+    /// Takes queued entries as one buffer of about `bytes_max` bytes. `join` combines several
+    /// entries. Returns `Err` if the mailbox is closed and has no more entries.
     pub fn poll_take(
         &self,
         cx: &mut Context<'_>,

@@ -29,7 +29,7 @@ FLUSH_MAX = 60.0
 _IDLE_CHECK = 2.0
 #: One request with a reply follows this many that request none, or the first after this time.
 _CONFIRM_EVERY, _CONFIRM_SECONDS = 256, 0.5
-#: Least seconds between two searches for requests that are past their deadline.
+#: Minimum seconds between two searches for requests that are past their deadline.
 _EXPIRY_STEP = 0.05
 #: Stands in the queue for the id of a message that requests no reply.
 _ONE_WAY = -1

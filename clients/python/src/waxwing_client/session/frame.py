@@ -1,6 +1,6 @@
 """Encodes requests as frames, and checks their size.
 
-Too large a frame would end the stream with all its subscriptions, so the client does not send it.
+The client sends no oversized frame, because it would end the stream with all its subscriptions.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ def encode_frame(id: int, kind: dict[str, Any]) -> bytes:
     """Return a `ClientFrame` with one request. `kind` has the other fields of the `Request`."""
     if "publish" not in kind:
         return pb.ClientFrame(requests=[pb.Request(id=id, **kind)]).SerializeToString()
-    # The same as above, where protobuf would copy the publish twice.
+    # The fields around a publish are encoded by hand, because protobuf would copy it twice.
     publish = kind["publish"].SerializeToString()
     request = b"\x08%b\x2a%b%b" % (_varint(id), _length(len(publish)), publish)
     return b"\x0a%b%b" % (_length(len(request)), request)
