@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable
+from unittest.mock import patch
 
 import pytest
 from scenario import new_topic, scenario, take, until
@@ -37,9 +38,9 @@ async def test_cancellation_with_the_reply_ends_the_task(
         assert attachment
         while not attachment._pending:
             await asyncio.sleep(0)
-        for pending in attachment._pending.values():
-            pending.answer.add_done_callback(lambda _: task.cancel())
-        await asyncio.wait([task])
+        on_reply = attachment._on_reply
+        with patch.object(attachment, "_on_reply", lambda it: (on_reply(it), task.cancel())):
+            await asyncio.wait([task])
         assert task.cancelled()
 
 

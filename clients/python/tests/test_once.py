@@ -93,6 +93,7 @@ def test_session_repeats_and_requests_a_reply(monkeypatch: pytest.MonkeyPatch) -
         return pb.PublishResponse(repeated=True)
 
     monkeypatch.setattr(Session, "_publish", publish)
+    monkeypatch.setattr(Session, "check_open", lambda _: None)
     assert asyncio.run(connect(app="").publish("t", "", once="k", confirm="none")).repeated
 
 
