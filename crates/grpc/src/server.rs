@@ -190,7 +190,7 @@ fn builder(limits: &Limits) -> Builder {
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(HTTP2_FRAME_MAX)
         .max_header_list_size(HEADERS_MAX)
-.max_send_buffer_size(SEND_BUFFER_BYTES)
+        .max_send_buffer_size(SEND_BUFFER_BYTES)
         // `TURN_BYTES` bounds the memory of both, and `Cancellations` ends a flood of resets.
         .data_frame_budget(usize::MAX)
         .max_pending_accept_reset_streams(usize::MAX)
