@@ -240,6 +240,10 @@ async fn page_that_reads_nothing_skips_versions() {
     }
     let mut version = 0;
     for _ in 0..VERSIONS {
+        // No setting extends the minute after which a node closes a WebSocket that sends nothing.
+        for page in [&mut slow, &mut fast] {
+            page.push("heartbeat", json!({})).await;
+        }
         version = site.change("team:7").await;
         for token in &tokens {
             shows(fast.select(token), version).await;
