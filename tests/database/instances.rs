@@ -98,8 +98,10 @@ async fn gap_precedes_messages_after_unrelayed_ones() {
     let app = App::start().await;
     let mut ann = page(&app.node, "ann").await;
     app.sql.until("SELECT count(*) FROM waxwing.nodes", "1").await;
-    // Another instance has considered this one dead.
-    app.sql.run("DELETE FROM waxwing.nodes; SELECT waxwing.publish('history:1', 'later')").await;
+    // Another instance has considered this one dead. The lock waits for a read of the outbox that
+    // has found the node listed, because that read would also find the new row.
+    let forget = "BEGIN; LOCK waxwing.nodes; DELETE FROM waxwing.nodes";
+    app.sql.run(&format!("{forget}; SELECT waxwing.publish('history:1', 'later'); COMMIT")).await;
     ann.expect_event("gap").await;
     ann.expect_event("later").await;
 }
