@@ -1,10 +1,11 @@
 //! Spawns tasks, catches their panics, restarts them, and reports their state.
 
 use std::collections::BTreeMap;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Poll, Waker};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -12,6 +13,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
+use waxwing_base::injected_bugs;
 use waxwing_base::types::Namespace;
 use waxwing_scheduler::{NamespaceLoad, Scheduler};
 
@@ -35,6 +37,8 @@ struct Shared {
     next: AtomicU64,
     /// Why the node must stop. Only the first reason is kept.
     fatal: Mutex<Option<String>>,
+    /// Wakers of the tasks that wait while a simulation freezes the node.
+    frozen: Mutex<Option<Vec<Waker>>>,
 }
 
 /// A task in the status.
@@ -84,6 +88,7 @@ impl Supervisor {
                 rows: Mutex::default(),
                 next: AtomicU64::new(0),
                 fatal: Mutex::default(),
+                frozen: Mutex::default(),
             }),
         }
     }
@@ -171,7 +176,27 @@ impl Supervisor {
         let this = self.clone();
         let caught = std::panic::AssertUnwindSafe(future).catch_unwind();
         let body = caught.map(move |ended| this.ended(&task.into(), ended.is_err()));
-        Box::pin(self.shared.tracker.track_future(body))
+        self.freezable(Box::pin(self.shared.tracker.track_future(body)))
+    }
+
+    /// Stops all tasks of a simulated node, as SIGSTOP would, or lets them continue.
+    pub fn set_frozen(&self, is_frozen: bool) {
+        let waiting = std::mem::replace(&mut *self.shared.frozen.lock(), is_frozen.then(Vec::new));
+        waiting.into_iter().flatten().for_each(Waker::wake);
+    }
+
+    fn freezable(&self, mut task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+        if !injected_bugs::is_simulated() {
+            return task;
+        }
+        let shared = self.shared.clone();
+        Box::pin(poll_fn(move |cx| {
+            if let Some(waiting) = &mut *shared.frozen.lock() {
+                waiting.push(cx.waker().clone());
+                return Poll::Pending;
+            }
+            task.as_mut().poll(cx)
+        }))
     }
 
     /// Calls `step` until it returns `false`. The first call is immediate. If there is more to do,
@@ -259,11 +284,11 @@ impl Supervisor {
     {
         let guard = self.row(task);
         let body = run(self.clone(), guard.row);
-        let join = tokio::spawn(self.shared.tracker.track_future(async move {
+        let tracked = self.shared.tracker.track_future(async move {
             let _guard = guard;
             body.await;
-        }));
-        TaskHandle { join }
+        });
+        TaskHandle { join: tokio::spawn(self.freezable(Box::pin(tracked))) }
     }
 
     /// Adds a row to the status. Dropping the guard removes it.
