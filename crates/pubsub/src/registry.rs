@@ -215,43 +215,44 @@ impl Registry {
     ) -> (u64, Delivery) {
         let turn = {
             let mut stripe = self.stripe(topic).lock();
-            match stripe.get_mut(topic).filter(|entry| entry.needs_slices()) {
+            match stripe.get_mut(topic).filter(|entry| entry.needs_slices() && targets.local) {
                 None => return self.publish_at_once(topic, &stripe, count, now, targets, make),
                 Some(entry) => entry.turn(),
             }
         };
+        let number = move || {
+            let batch = Arc::new(make(self.numbers.fetch_add(count.into(), Ordering::Relaxed)));
+            let mut delivery = Delivery::default();
+            push_send_queues(&batch, targets.send_queues, now, &mut delivery);
+            (batch, delivery)
+        };
         // Boxed, so that the future of a publish to few subscribers is small.
-        Box::pin(self.publish_in_slices(&turn, topic, count, now, targets, make)).await
+        Box::pin(self.push_in_slices(&turn, topic, now, number)).await
     }
 
-    async fn publish_in_slices(
+    /// Waits for the topic's turn, calls `make` under the topic's lock, and pushes its batch to the
+    /// subscribers. Returns the first number and the result.
+    async fn push_in_slices(
         &self,
         turn: &tokio::sync::Mutex<()>,
         topic: &Topic,
-        count: u32,
         now: Time,
-        targets: Targets<'_>,
-        make: impl FnOnce(u64) -> Batch + Send,
+        make: impl FnOnce() -> (Arc<Batch>, Delivery) + Send,
     ) -> (u64, Delivery) {
         let _turn = turn.lock().await;
-        let (first, batch, served, delivery) = {
+        let (batch, served, delivery) = {
             let mut stripe = self.stripe(topic).lock();
+            let (batch, mut delivery) = make();
             let Some(entry) = stripe.get_mut(topic).filter(|entry| entry.needs_slices()) else {
-                return self.publish_at_once(topic, &stripe, count, now, targets, make);
+                self.deliver_at_once(&batch, &stripe, now, &mut delivery);
+                return (batch.head().first, delivery);
             };
-            let first = self.numbers.fetch_add(count.into(), Ordering::Relaxed);
-            let batch = Arc::new(make(first));
-            let mut delivery = Delivery::default();
-            push_send_queues(&batch, targets.send_queues, now, &mut delivery);
-            if !targets.local {
-                return (first, delivery);
-            }
             self.arrive(&batch, Some(entry), now);
             let served = self.push_patterns(&batch, &entry.subscribers, now, &mut delivery);
             entry.begin(&batch);
-            (first, batch, served, delivery)
+            (batch, served, delivery)
         };
-        (first, Slices::new(self, &batch, served, now, delivery).push_all().await)
+        (batch.head().first, Slices::new(self, &batch, served, now, delivery).push_all().await)
     }
 
     fn publish_at_once(
@@ -283,22 +284,8 @@ impl Registry {
             Ok(delivery) => return delivery,
             Err(turn) => turn,
         };
-        let _turn = turn.lock().await;
-        let (served, delivery) = {
-            let mut stripe = self.stripe(batch.topic()).lock();
-            let Some(entry) = stripe.get_mut(batch.topic()).filter(|entry| entry.needs_slices())
-            else {
-                let mut delivery = Delivery::default();
-                self.deliver_at_once(batch, &stripe, now, &mut delivery);
-                return delivery;
-            };
-            let mut delivery = Delivery::default();
-            self.arrive(batch, Some(entry), now);
-            let served = self.push_patterns(batch, &entry.subscribers, now, &mut delivery);
-            entry.begin(batch);
-            (served, delivery)
-        };
-        Slices::new(self, batch, served, now, delivery).push_all().await
+        let arrived = || (batch.clone(), Delivery::default());
+        self.push_in_slices(&turn, batch.topic(), now, arrived).await.1
     }
 
     /// Like `deliver`, but returns the topic's turn if the caller has to wait for it.

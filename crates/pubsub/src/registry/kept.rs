@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{Time, Topic};
 
-use super::push::{Slices, is_excluded, push_send_queues};
+use super::push::{is_excluded, push_send_queues};
 use super::{Delivery, Registry, SLICE, TopicEntry};
 use crate::history::progress::Arrival;
 use crate::history::{Deletion, History, Position, Start};
@@ -59,21 +59,8 @@ impl Registry {
                 Some(entry) => entry.turn(),
             }
         };
-        let _turn = turn.lock().await;
-        let (batch, served, delivery) = {
-            let mut stripe = self.stripe(topic).lock();
-            let (batch, mut delivery) = self.keep(count, now, publish, choose, make);
-            let Some(entry) = stripe.get_mut(topic).filter(|entry| entry.needs_slices()) else {
-                self.deliver_at_once(&batch, &stripe, now, &mut delivery);
-                return (batch.head().first, delivery);
-            };
-            self.arrive(&batch, Some(entry), now);
-            let served = self.push_patterns(&batch, &entry.subscribers, now, &mut delivery);
-            entry.begin(&batch);
-            (batch, served, delivery)
-        };
-        let first = batch.head().first;
-        (first, Slices::new(self, &batch, served, now, delivery).push_all().await)
+        self.push_in_slices(&turn, topic, now, || self.keep(count, now, publish, choose, make))
+            .await
     }
 
     /// Numbers and logs the messages, then pushes them to send queues. The caller has the topic's
