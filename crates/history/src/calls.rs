@@ -1,7 +1,6 @@
 //! Calls between members about logs. This node answers from its own log, and from its copies.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -153,7 +152,7 @@ impl HistoryService {
         self.call_awaited(call, TRANSFER_MAX, is_healthy).await
     }
 
-    async fn call_awaited(
+    pub(super) async fn call_awaited(
         &self,
         call: &Call,
         wait: Duration,
@@ -241,6 +240,7 @@ impl HistoryService {
             }
             Call::Read(read) => self.read_here(&read),
             Call::Delete(deletion, stamp) => self.delete_here(deletion, stamp),
+            Call::Key(topic, key) => Reply::Key(self.key_here(&topic, key)),
             Call::Notes => Reply::Notes(self.store_notes()),
             Call::Restored { start, node, upto, ended_at } => {
                 self.on_restored(start, &node, upto, ended_at);
@@ -264,7 +264,7 @@ impl HistoryService {
 
     /// The number of this node's last message. With the lock of its log, the log has everything up
     /// to this number.
-    fn last_number(&self) -> u64 {
+    pub(super) fn last_number(&self) -> u64 {
         self.registry.next_number().saturating_sub(1)
     }
 
@@ -388,9 +388,6 @@ impl HistoryService {
             began => began.saturating_sub(1),
         };
         items.floor = items.floor.max(forgotten);
-        if matches!(since, Since::Position(_)) && rules.of(topic).is_some_and(|keep| keep.store) {
-            items.floor = items.floor.max(self.subscribers.passed_number.load(Ordering::SeqCst));
-        }
         *is_newer = began > items.floor;
         items.floor = items.floor.max(began);
     }

@@ -23,7 +23,7 @@ use waxwing_pubsub::history::{Loss, MissedMessages, Since};
 use waxwing_pubsub::mailbox::Fill;
 
 use super::COPY_MAX;
-use super::fill::{OpenHole, Page, end_of};
+use super::fill::{OpenHole, Page, end_of, gap};
 use crate::HistoryService;
 
 /// Pause between two attempts while a member does not answer.
@@ -79,6 +79,7 @@ impl HistoryService {
     /// so that one read puts the messages of all peers in order.
     pub async fn with_backlogs(&self, until: Time, deliver: impl Future<Output = ()>) {
         self.subscribers.has_backlogs.send_replace(true);
+        self.read_again();
         deliver.await;
         let reading = async {
             while self.read_ends().await {
@@ -91,6 +92,21 @@ impl HistoryService {
             self.end_returns();
         }
         self.subscribers.has_backlogs.send_replace(false);
+    }
+
+    /// Lets all mailboxes read above their ceilings, because a log may have returned.
+    pub(super) fn read_again(&self) {
+        self.links().mailboxes().iter().for_each(|mailbox| self.registry.read_again(mailbox));
+    }
+
+    /// Calls `read_again` if a member has become live since the last call.
+    pub(super) fn note_returns(&self) {
+        // With this lock, no caller returns before the mailboxes are behind.
+        let (mut known, live) = (self.subscribers.live.lock(), self.live_origins());
+        if !live.is_subset(&known) {
+            self.read_again();
+        }
+        *known = live;
     }
 
     /// Reads for mailboxes that fell behind. Never returns.
@@ -175,7 +191,7 @@ impl HistoryService {
         if reached.is_none() && loss.is_none() {
             self.outcomes.caught_up();
         }
-        let gap = loss.map(|loss| hole.gap(loss));
+        let gap = loss.map(|loss| gap(&topic, &hole.hole, loss));
         hole.fill(Fill { batches, reached, gap, ..end_of(missed) });
         true
     }

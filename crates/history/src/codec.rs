@@ -16,14 +16,15 @@ use waxwing_pubsub::history::budget::{Offer, Usage};
 use waxwing_pubsub::history::copies::{CountingCopy, Tail};
 use waxwing_pubsub::history::log::{Deletion, Items, NewerTopics};
 use waxwing_pubsub::history::{LogPart, Since, Stamp, Start, StartInfo};
-use waxwing_pubsub::once::KeyUse;
+use waxwing_pubsub::once::{KeyUse, OnceKey, SeenKey};
 
 use self::convert::{
     parse_deletion, parse_items, parse_key, parse_node, parse_optional_id, parse_part, parse_read,
     required_start, to_deletion, to_id, to_item, to_key, to_part, to_read,
 };
 use super::storing::codec::{StoreNotes, parse_coverage, parse_notes, to_coverage, to_notes};
-use crate::convert::{CodecError, parse_topic};
+use crate::convert::{CodecError, parse_durability, parse_topic, to_durability};
+use crate::value_keys::KeyAnswer;
 
 /// A request to another member.
 #[derive(Debug, Clone)]
@@ -63,6 +64,8 @@ pub(super) enum Call {
     },
     /// Announces the stamps of the values of topics with `latest`.
     Latest(Vec<(Topic, Stamp)>),
+    /// Looks up the key of a latest value. Version 0.5.0 refuses it.
+    Key(Topic, OnceKey),
 }
 
 /// Reads topics from the receiver's log, and from its copies of starts that are not live for the
@@ -98,6 +101,7 @@ pub(super) enum Reply {
         key: Option<KeyUse>,
     },
     Latest,
+    Key(KeyAnswer),
     Notes(StoreNotes),
     Refused(String),
 }
@@ -191,6 +195,11 @@ pub(super) fn call(call: &Call, now: Time) -> Bytes {
         Call::Latest(topics) => {
             Kind::Latest(pb::LatestStamps { topics: topics.iter().map(to_latest).collect() })
         }
+        Call::Key(topic, key) => Kind::Key(pb::KeyWanted {
+            namespace: topic.namespace().to_string(),
+            topic: topic.to_string(),
+            key: key.bits(),
+        }),
     };
     pb::HistoryCall { kind: Some(kind) }.encode_to_vec().into()
 }
@@ -253,6 +262,10 @@ pub(super) fn parse_call(
             let topics = topics.iter().map(|topic| parse_latest(topic, hasher));
             Call::Latest(topics.collect::<Result<_, _>>()?)
         }
+        Kind::Key(pb::KeyWanted { namespace, topic, key }) => Call::Key(
+            parse_topic(&namespace, topic.as_bytes(), hasher)?,
+            OnceKey::from_bits(key).ok_or(CodecError::Bad("key"))?,
+        ),
     })
 }
 
@@ -302,6 +315,7 @@ pub(super) fn reply(reply: &Reply) -> Bytes {
             })
         }
         Reply::Latest => Kind::LatestHeard(pb::LatestStampsHeard {}),
+        Reply::Key(found) => Kind::Key(to_found(*found)),
         Reply::Notes(notes) => Kind::Notes(to_notes(notes)),
         Reply::Refused(why) => Kind::Refused(why.clone()),
     };
@@ -345,9 +359,29 @@ pub(super) fn parse_reply(bytes: Bytes, hasher: &TopicHasher) -> Result<Reply, C
             Reply::Delete { messages, logs: logs.collect::<Result<_, CodecError>>()?, key }
         }
         Kind::LatestHeard(pb::LatestStampsHeard {}) => Reply::Latest,
+        Kind::Key(found) => Reply::Key(parse_found(&found)),
         Kind::Notes(notes) => Reply::Notes(parse_notes(notes, hasher)?),
         Kind::Refused(why) => Reply::Refused(why),
     })
+}
+
+fn to_found(KeyAnswer { seen, is_logged, value }: KeyAnswer) -> pb::KeyFound {
+    pb::KeyFound {
+        key: seen.map(|it| to_key(&it.used)),
+        start: seen.map(|it| it.used.start.to_string()).unwrap_or_default(),
+        durability: seen.map(|it| to_durability(it.durability)),
+        is_logged,
+        highest: value.0.0,
+        is_value: value.1,
+    }
+}
+
+fn parse_found(found: &pb::KeyFound) -> KeyAnswer {
+    let seen = found.key.as_ref().and_then(|key| {
+        let used = parse_key(key, Start::parse(&found.start)?)?;
+        Some(SeenKey { used, durability: parse_durability(found.durability?), is_lost: false })
+    });
+    KeyAnswer { seen, is_logged: found.is_logged, value: (Stamp(found.highest), found.is_value) }
 }
 
 fn to_latest((topic, stamp): &(Topic, Stamp)) -> pb::LatestStamp {

@@ -113,7 +113,13 @@ impl HistoryService {
         let (history, copier) = (self.registry.history(), &self.copier);
         let (me, members) = (&self.name, self.membership.members());
         let candidates = self.keepers(me.as_str()).into_iter().filter(|keeper| keeper.name != *me);
+        // Without a successor, a keeper that drains stays. Clients can still read its copy.
+        let drains = |it: &&Replica| {
+            let member = members.get(&it.name).filter(|member| member.replica() == **it);
+            member.is_some_and(|it| it.state == MemberState::Draining && is_healthy(it))
+        };
         let keeper = failures.choose(candidates, self.clock.now());
+        let keeper = keeper.or_else(|| plan.keeper().filter(drains).cloned());
         // A keeper that is slow would delay the calls to its successor.
         let may_keep = |holder: &Replica| {
             let member =
@@ -273,6 +279,16 @@ impl HistoryService {
     pub fn is_copied(&self) -> bool {
         let newest = || self.registry.history().own.lock().upto();
         self.has_copies(newest, |before, now| before == now).unwrap_or(true)
+    }
+
+    /// Lets the copy of this node's log reach the last number, also if that is not of a kept
+    /// message. Otherwise the positions of returning clients would have ceilings after a drain.
+    pub fn copy_last_number(&self) {
+        if self.registry.history().is_on() {
+            let mut log = self.registry.history().own.lock();
+            log.advance(self.last_number());
+            self.copier.appended.notify_one();
+        }
     }
 
     /// Like `is_copied`, but only for confirmed messages, so it also holds under load.

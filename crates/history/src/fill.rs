@@ -37,16 +37,6 @@ impl<'a> OpenHole<'a> {
         ReadRange { since, upto: Some(self.hole.upto.clone()), most: u32::MAX }
     }
 
-    /// Messages of the topic may be missing, and no log has them.
-    pub(super) fn gap(&self, loss: Loss) -> Gap {
-        let reason = match loss {
-            Loss::NoAnswer => GapReason::Link,
-            Loss::UnknownStart => GapReason::MemberLost,
-            Loss::Evicted | Loss::RuleIsNewer | Loss::InvalidPosition => self.hole.reason,
-        };
-        Gap { topics: vec![self.topic.clone()], ..Gap::possible(None, reason) }
-    }
-
     pub(super) fn fill(mut self, fill: Fill) {
         self.put(fill);
     }
@@ -61,10 +51,20 @@ impl Drop for OpenHole<'_> {
     fn drop(&mut self) {
         if !self.is_filled {
             let reached = self.hole.after.clone();
-            let gap = reached.is_none().then(|| self.gap(Loss::NoAnswer));
+            let gap = reached.is_none().then(|| gap(&self.topic, &self.hole, Loss::NoAnswer));
             self.put(Fill { reached, gap, ..Fill::default() });
         }
     }
+}
+
+/// Messages of the hole may be missing, and no log has them.
+pub(super) fn gap(topic: &Topic, hole: &Hole, loss: Loss) -> Gap {
+    let reason = match loss {
+        Loss::NoAnswer => GapReason::Link,
+        Loss::UnknownStart => GapReason::MemberLost,
+        Loss::Evicted | Loss::RuleIsNewer | Loss::InvalidPosition => hole.reason,
+    };
+    Gap { topics: vec![topic.clone()], ..Gap::possible(None, reason) }
 }
 
 /// The part of a mailbox that missed messages may use at a time. New messages of other topics need
@@ -107,7 +107,8 @@ pub(super) fn begin_of(missed: &MissedMessages) -> Option<Position> {
 
 /// The parts of a fill that keep the client from receiving these messages or their repeats later.
 pub(super) fn end_of(missed: &MissedMessages) -> Fill {
-    Fill { position: missed.position.clone(), keys: missed.keys.clone(), ..Fill::default() }
+    let (position, beyond) = (missed.position.clone(), missed.beyond.clone());
+    Fill { position, beyond, keys: missed.keys.clone(), ..Fill::default() }
 }
 
 #[cfg(test)]
@@ -126,8 +127,7 @@ mod tests {
             batches: vec![read(5, 1), read(7, 1), read(8, 3), read(20, 1)],
             position: position(30),
             more: true,
-            loss: None,
-            keys: Default::default(),
+            ..MissedMessages::default()
         };
         let mut page = Page::new(&mailbox);
         let mut take = |missed| {
@@ -153,8 +153,7 @@ mod tests {
                 batches,
                 position: position(30),
                 more,
-                loss: None,
-                keys: Default::default(),
+                ..MissedMessages::default()
             };
             assert_eq!(begin_of(&missed), expected);
         }

@@ -1,5 +1,7 @@
 //! New subscriptions to topics with history: where they begin, and the missed messages of clients
-//! that return.
+//! that return. This file waits and reads, and `decisions` has the rules.
+
+mod decisions;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,14 +14,14 @@ use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::history::{Loss, Position, Since};
 use waxwing_pubsub::mailbox::Fill;
 
-use super::fill::{OpenHole, Page, begin_of, end_of};
+pub(super) use self::decisions::Deadlines;
+use self::decisions::answer;
+use super::fill::{OpenHole, Page};
 use super::reads::lost;
 use super::{HistoryService, Round};
 
 /// How long a client that returns waits for its answer. Phoenix clients give up after 10 s.
 pub(super) const JOIN_MAX: Duration = Duration::from_secs(8);
-/// The part of this time in which the node waits for other members, before it reads.
-const SETTLE_MAX: Duration = Duration::from_secs(7);
 
 /// A new subscription to a topic with history.
 #[derive(Debug, Clone)]
@@ -80,13 +82,10 @@ impl HistoryService {
     ) -> BoxFuture<'a, Vec<TopicStart>> {
         Box::pin(async move {
             self.until_restored().await;
-            let (now, confirm) = (self.clock.now(), self.confirm_limit());
+            let deadlines =
+                Deadlines { began, ready: self.clock.now(), confirm: self.confirm_limit() };
             self.until_learned().await;
-            let reading = joins.iter().filter(|join| join.reads());
-            let soon = now + confirm;
-            let until =
-                |join: &Join| if join.is_return { soon.max(began + SETTLE_MAX) } else { soon };
-            let is_settled = match reading.map(until).max() {
+            let is_settled = match deadlines.of_settling(&joins) {
                 Some(until) => {
                     (missing.is_empty() && self.settled_by_rounds(&joins, until).await)
                         || self.settled(until).await
@@ -109,8 +108,7 @@ impl HistoryService {
             let mut starts: Vec<_> =
                 new.into_iter().map(|join| self.begin(mailbox, join)).collect();
             if !reading.is_empty() {
-                let until = soon.max(began + JOIN_MAX);
-                starts.extend(self.recover(mailbox, reading, is_settled, until).await);
+                starts.extend(self.recover(mailbox, reading, is_settled, deadlines).await);
             }
             starts
         })
@@ -167,20 +165,17 @@ impl HistoryService {
         mailbox: &Arc<Mailbox>,
         joins: Vec<Join>,
         is_settled: bool,
-        until: Time,
+        deadlines: Deadlines,
     ) -> Vec<TopicStart> {
-        let unsure = (!is_settled).then_some(Loss::NoAnswer);
         let mut page = Page::new(mailbox);
         let room = page.room;
         let reads = joins.into_iter().map(|join| async move {
             let hole = OpenHole::begin(self, mailbox, &join.topic, join.number);
             let missed = match (&hole, &join.since) {
                 (Some(hole), Some(Ok(since))) => {
-                    let wanted = hole.wanted(since.clone());
-                    // A new subscriber does not wait for the end of a partition.
-                    let is_hurried = !join.is_return && self.cut_off_since().is_some();
-                    let soon = self.clock.now() + self.confirm_limit();
-                    let until = if is_hurried { until.min(soon) } else { until };
+                    let (wanted, is_cut_off) =
+                        (hole.wanted(since.clone()), self.cut_off_since().is_some());
+                    let until = deadlines.of_read(&join, is_cut_off, self.clock.now());
                     let summaries = join.round.as_ref().and_then(|round| round.peek()?.clone());
                     self.read_until(until, &join.topic, &wanted, room, summaries).await
                 }
@@ -192,29 +187,17 @@ impl HistoryService {
         });
         let mut starts = Vec::new();
         for (join, hole, missed) in join_all(reads).await {
-            let unlinked = self.unlinked_loss(&join.topic, &join.has());
-            let Join { topic, is_return, .. } = join;
-            let mut position = begin_of(&missed);
-            if let Some(hole) = hole {
-                position.get_or_insert_with(|| {
-                    let mut upto = hole.hole.upto.clone();
-                    for (start, number) in missed.position.iter() {
-                        upto.set(start, upto.get(start).unwrap_or(number));
-                    }
-                    upto.receipts = missed.position.receipts.clone();
-                    upto
-                });
-                let (batches, reached) = page.take(&missed);
-                // The reply reports a loss only to a client that has sent `since`.
-                let gap = missed.loss.filter(|_| !is_return).map(|loss| hole.gap(loss));
-                hole.fill(Fill { batches, reached, gap, ..end_of(&missed) });
+            let unsure = (!is_settled).then_some(Loss::NoAnswer);
+            let doubt = unsure.or_else(|| self.unlinked_loss(&join.topic, &join.has()));
+            let (start, fill) =
+                answer(join, hole.as_ref().map(|it| &it.hole), &missed, doubt, &mut page);
+            if let Some((hole, fill)) = hole.zip(fill) {
+                hole.fill(fill);
             }
-            let recovered = missed.loss.or(unsure).or(unlinked).map_or(Ok(()), Err);
-            if is_return {
+            if let Some(recovered) = start.recovered {
                 self.outcomes.returned(recovered);
             }
-            let recovered = is_return.then_some(recovered);
-            starts.push(TopicStart { topic, position: position.unwrap_or_default(), recovered });
+            starts.push(start);
         }
         starts
     }

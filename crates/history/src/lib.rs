@@ -1,5 +1,28 @@
 //! History across the cluster: copies of logs, reads from all nodes, and subscribers that catch up.
 //!
+//! A topic has no leader. Each *start* of a node numbers its own messages and appends them to its
+//! *log*, which one other node copies. A client's *position* has one number for each start.
+//!
+//! Suppose that Ann has A7 and B3, and returns to the node C while A is frozen:
+//!
+//! 1. C has received all of A up to 11, and all of B up to 4. This is the *bound*. Later messages
+//!    arrive by themselves, and wait in Ann's mailbox.
+//! 2. C reads the topic from all live nodes. B has B4 in its log, and A8 and A10 in its copy of A's
+//!    log. A11 has not reached the copy.
+//! 3. Ann receives A8, B4 and A10, in the order of their stamps. Her position stops at A10.
+//! 4. A continues. Ann's mailbox reads again, and she receives A11.
+//!
+//! Three rules hold:
+//!
+//! - A position never passes a message that the client has neither received nor been warned of
+//!   (`Evidence` in `pubsub::history::merge`).
+//! - A repeat never changes the latest value while a reachable node knows its key, and a reachable
+//!   log has had its first message (`value_keys`).
+//! - A subscriber's latest value never goes back within the promised order (`extend_to_values` in
+//!   `pubsub::history::merge`).
+//!
+//! docs/internals/history.md has the details and the papers. The modules are:
+//!
 //! - `calls`: requests between members, and their answers.
 //! - `copier`: keeps a copy of this node's log on another node. A confirmed publish waits for it.
 //! - `reads`: reads topics from all live nodes, many requests at once. They share results
@@ -11,6 +34,7 @@
 //! - `learning`: finds the logs of other nodes after this node has started.
 //! - `upkeep`: ages, limits and marks.
 //! - `latest`: announces the values of topics with `latest`.
+//! - `value_keys`: looks up their idempotency keys.
 //! - `deletion`: deletes messages on all nodes.
 //! - `storing`: writes logs to a store, and restores them after a restart.
 //! - `overlap`: exchanges messages with other instances through the database.
@@ -39,6 +63,7 @@ mod summaries;
 #[cfg(test)]
 mod tests;
 mod upkeep;
+mod value_keys;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -121,8 +146,8 @@ struct Subscribers {
     unlinked_number: AtomicU64,
     /// The same, only for topics that are not stored.
     unrelayed_number: AtomicU64,
-    /// The same for stored topics, after a restore has found messages that positions had passed.
-    passed_number: AtomicU64,
+    /// The live peers at the last call of `note_returns`.
+    live: Mutex<BTreeSet<Arc<str>>>,
     /// Set when positions have gained a start, so that all subscribers need a mark.
     needs_marks: AtomicBool,
     /// Set once this node follows the logs of all members. See `learn_ended_starts`.
@@ -257,15 +282,14 @@ impl HistoryService {
         let copied = async {
             let (copied, limit) =
                 (self.registry.history().acks.acknowledged(last), self.copy_limit());
-            // If the process was paused, the others may have taken the message for unconfirmed. See
-            // `Answers::recent`.
+            // If the process was paused, the others may have taken the message for unconfirmed.
             tokio::time::timeout(limit, copied).await == Ok(true)
                 && self.clock.now() - since <= limit
         };
         let (is_copied, is_written) =
             tokio::join!(copied, async { store && self.until_written(last).await });
         let has_copy = is_copied || is_written && self.until_next_copy(last).await;
-        // Clients across a partition may have advanced past this message, which has no copy.
+        // Across a partition, nodes of version 0.5.0 let positions pass a message without a copy.
         let may_be_passed = !has_copy && !was_alone && !self.silent_members().is_empty();
         (is_copied, is_written && !may_be_passed && self.survives_restore(last, has_copy).await)
     }

@@ -12,7 +12,7 @@ use parking_lot::MutexGuard;
 use waxwing_base::types::{Namespace, NodeName, Replica, Time, Topic};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Start;
-use waxwing_pubsub::{Gap, Origin};
+use waxwing_pubsub::{Gap, Mailbox, Origin};
 
 use crate::joins::JOIN_MAX;
 use crate::{HistoryService, Relayed};
@@ -33,6 +33,8 @@ pub trait Links: Send + Sync {
     fn start_of(&self, member: &Member) -> Option<Start>;
     /// Whether a peer will not come back with the messages that this node lacks.
     fn is_gone(&self, node: &str) -> bool;
+    /// The mailboxes of all clients.
+    fn mailboxes(&self) -> Vec<Arc<Mailbox>>;
     /// Reports a gap to the subscribers of topics with history.
     fn report_lost_history(&self, gap: &Gap);
     /// Reports a gap to all subscribers. With `has_stored`, stored topics have none.

@@ -16,7 +16,8 @@ use waxwing_membership::Member;
 use waxwing_pubsub::Batch;
 use waxwing_pubsub::history::copies::OMITTED_AFTER;
 use waxwing_pubsub::history::{
-    Answers, LogPart, Loss, MissedMessages, Position, ReadRange, Since, Start, StartInfo, merge,
+    Answers, LogPart, Loss, MissedMessages, Position, ReadRange, Receipts, Since, Start, StartInfo,
+    merge,
 };
 use waxwing_runtime::supervise::YieldBudget;
 
@@ -148,26 +149,27 @@ impl HistoryService {
             while !groups.is_empty() {
                 let next: Vec<&Group> = groups.iter().take(TOPICS_MAX).collect();
                 let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
+                let unread = Arc::new(self.registry.history().progress.lock().unread());
                 let LogAnswers { topics, heard, is_incomplete } = self.read_topics(&next).await;
+                // Mailboxes with ceilings must fall behind before `grant_receipts` adds receipts
+                // above them.
+                self.note_returns();
                 let (heard, is_cut_off) = (Arc::new(heard), self.cut_off_since().is_some());
                 for parts in topics {
                     let Some(group) = groups.pop_front() else { break };
-                    let (heard, recent) = (heard.clone(), recent.clone());
-                    let keep = self.registry.history().keep(&group.topic);
-                    let age = keep.unwrap_or(Keep::MAX).age;
-                    let is_confirmable_elsewhere = is_cut_off
-                        && (keep.is_some_and(|it| it.store) || self.silent_members().len() > 1);
+                    let (heard, recent, unread) = (heard.clone(), recent.clone(), unread.clone());
+                    let age = self.registry.history().keep(&group.topic).unwrap_or(Keep::MAX).age;
                     let omitted_ms = now_ms.saturating_sub(millis(age + OMITTED_AFTER));
                     let answers = Answers {
                         parts,
                         heard,
                         recent,
+                        unread,
                         age,
                         omitted_ms,
                         now_ms,
                         is_incomplete,
                         is_cut_off,
-                        is_confirmable_elsewhere,
                     };
                     budget.next(async { self.answer_group(group, &answers) }).await;
                 }
@@ -234,11 +236,12 @@ impl HistoryService {
     }
 
     fn answer_group(&self, group: Group, answers: &Answers) {
-        let steps = Steps::new(answers);
+        let (steps, receipts) = (Steps::new(answers), self.grant_receipts(&group.topic, answers));
         let mut results: HashMap<ReadRange, Arc<MissedMessages>> = HashMap::new();
         for request in group.requests {
-            let result = results.entry(steps.raise(&request.wanted));
-            let missed = result.or_insert_with_key(|wanted| {
+            let mut wanted = steps.raise(&request.wanted);
+            wanted.upto.iter_mut().for_each(|upto| upto.receipts.add_all(&receipts));
+            let missed = results.entry(wanted).or_insert_with_key(|wanted| {
                 let missed = merge(answers.clone(), wanted);
                 self.registry.learn_keys(&group.topic, &missed.keys, self.clock.unix_ms());
                 Arc::new(missed)
@@ -260,8 +263,19 @@ impl HistoryService {
         }
     }
 
-    /// Starts that may still confirm messages that no copy has yet. A node confirms a message
-    /// within `COPY_MAX` or never.
+    /// The receipts for messages that a kill can still lose.
+    fn grant_receipts(&self, topic: &Topic, answers: &Answers) -> Receipts {
+        let running = answers.parts.iter().filter(|part| part.generation.is_none());
+        let batches = running.flat_map(|part| &part.items.batches);
+        let uses: Vec<_> = batches.filter_map(|batch| batch.key_use()).collect();
+        if uses.is_empty() {
+            Receipts::default()
+        } else {
+            self.registry.grant_receipts(topic, &uses)
+        }
+    }
+
+    /// Starts that have sent something within `COPY_MAX`.
     pub(super) fn recent_starts(&self) -> BTreeSet<Start> {
         let since = ago(self.clock.now(), COPY_MAX);
         self.registry.history().progress.lock().heard_since(since)

@@ -28,6 +28,7 @@ use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
 
 use super::calls::PeerCalls;
 use super::codec::{self, Call, HeardStart, Reply};
+use super::joins::Deadlines;
 use super::{HistoryDeps, HistoryService, Join, Links, Relayed, TopicStart};
 
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -150,6 +151,10 @@ impl Links for QuietLinks {
         true
     }
 
+    fn mailboxes(&self) -> Vec<Arc<waxwing_pubsub::Mailbox>> {
+        Vec::new()
+    }
+
     fn report_lost_history(&self, gap: &Gap) {
         self.gaps.lock().push(gap.reason);
     }
@@ -261,7 +266,6 @@ async fn clients_with_equal_messages_share_read_and_result() {
 #[tokio::test]
 async fn returning_client_gets_missed_messages() {
     let node = Node::start(OtherMember::new(&[5, 7])).await;
-    let until = || node.service.clock.now() + PATIENCE;
     // The node has followed the other log up to here.
     let history = node.service.registry.history();
     history.progress.lock().on_marker(&"b".into(), Some(start()), 10, 1, Time::ZERO);
@@ -274,7 +278,9 @@ async fn returning_client_gets_missed_messages() {
         let number = Some(mailbox.begin_join(&topic(), Position::default()));
         node.service.registry.subscribe(mailbox, &topic());
         let join = Join { number, ..Join::new(topic(), Some(since), true) };
-        let starts = node.service.recover(mailbox, vec![join], true, until()).await;
+        let now = node.service.clock.now();
+        let deadlines = Deadlines { began: now, ready: now, confirm: PATIENCE };
+        let starts = node.service.recover(mailbox, vec![join], true, deadlines).await;
         let [TopicStart { position, recovered: found, .. }] = &starts[..] else {
             panic!("{starts:?}")
         };

@@ -209,6 +209,7 @@ impl HistoryService {
             let mut pause = UPKEEP_INTERVAL;
             if self.registry.history().is_on() {
                 drop(self.absences());
+                self.note_returns();
                 self.learn_ended_starts().await;
                 self.read_ends().await;
                 if self.may_have_ends() {

@@ -241,6 +241,8 @@ fn observe(parts: &Parts, hurry: bool) -> DrainStatus {
     };
     let links = parts.links.report();
     let others = others(parts).count();
+    let has_only_copy = !parts.router.history().is_copied();
+    parts.router.history().copy_last_number();
     DrainStatus {
         attached: parts.broker.attached(),
         others,
@@ -252,7 +254,7 @@ fn observe(parts: &Parts, hurry: bool) -> DrainStatus {
         unacked_bytes: parts.router.queued_for_links()
             + links.iter().filter(live).map(|link| link.unacked_bytes).sum::<u64>(),
         behind: parts.replicator.behind(),
-        has_only_copy: !parts.router.history().is_copied(),
+        has_only_copy,
         has_raft_vote: others > 0 && parts.control.can_hand_over_vote(),
         hurry,
     }

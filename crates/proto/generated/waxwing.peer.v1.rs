@@ -1685,7 +1685,7 @@ pub struct Names {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryCall {
-    #[prost(oneof = "history_call::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "history_call::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<history_call::Kind>,
 }
 /// Nested message and enum types in `HistoryCall`.
@@ -1708,11 +1708,13 @@ pub mod history_call {
         Notes(super::StoreNotesWanted),
         #[prost(message, tag = "8")]
         Restored(super::LogRestored),
+        #[prost(message, tag = "9")]
+        Key(super::KeyWanted),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryReply {
-    #[prost(oneof = "history_reply::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "history_reply::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<history_reply::Kind>,
 }
 /// Nested message and enum types in `HistoryReply`.
@@ -1742,6 +1744,9 @@ pub mod history_reply {
         /// to `notes`
         #[prost(message, tag = "8")]
         Notes(super::StoreNotes),
+        /// to `key`
+        #[prost(message, tag = "9")]
+        Key(super::KeyFound),
     }
 }
 /// Continues the receiver's copy of a start's log.
@@ -2019,6 +2024,37 @@ pub struct KeyUse {
     /// only in the store
     #[prost(string, tag = "4")]
     pub namespace: ::prost::alloc::string::String,
+}
+/// Looks up the key of a publish to a topic with `latest`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyWanted {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(fixed64, tag = "3")]
+    pub key: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyFound {
+    /// absent: the receiver does not know the key
+    #[prost(message, optional, tag = "1")]
+    pub key: ::core::option::Option<KeyUse>,
+    /// of that batch
+    #[prost(string, tag = "2")]
+    pub start: ::prost::alloc::string::String,
+    /// of that start
+    #[prost(message, optional, tag = "3")]
+    pub durability: ::core::option::Option<Durability>,
+    /// the receiver's log or copy reaches the batch
+    #[prost(bool, tag = "4")]
+    pub is_logged: bool,
+    /// the highest stamp of the topic in the receiver's logs
+    #[prost(fixed64, tag = "5")]
+    pub highest: u64,
+    /// the message with that stamp has the key
+    #[prost(bool, tag = "6")]
+    pub is_value: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogDelete {

@@ -35,7 +35,7 @@ use waxwing_base::history_rules::{HistoryRules, Keep};
 use waxwing_base::types::Topic;
 
 use super::Mailbox;
-use super::once::KeyUse;
+use super::once::{KeyUse, OnceKey};
 pub use acks::{Acks, SecondCopy};
 pub use copies::Copies;
 pub use log::{Deletion, Log, LogLimits};
@@ -129,6 +129,16 @@ impl History {
     pub fn supersede(&self, topic: &Topic, stamp: Stamp) {
         self.stamps.observe(stamp);
         self.each_log(|log| log.supersede(topic, stamp));
+    }
+
+    /// The highest stamp that a log knows of the topic, and whether its message has this key.
+    pub fn value_has_key(&self, topic: &Topic, key: OnceKey) -> (Stamp, bool) {
+        let mut value = (Stamp::default(), false);
+        self.each_log(|log| {
+            let (stamp, of_value) = log.value_key(topic);
+            value = value.max((stamp, of_value == Some(key)));
+        });
+        value
     }
 
     /// Applies a deletion that this node has missed to all logs.

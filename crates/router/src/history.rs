@@ -19,7 +19,7 @@ use waxwing_history::{HistoryService, Links, Relayed};
 use waxwing_membership::Member;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::registry::KeptPublish;
-use waxwing_pubsub::{Gap, GapReason};
+use waxwing_pubsub::{Gap, GapReason, Mailbox};
 
 use super::{Confirm, DeliveryScope, Publish, Router, RouterHandle};
 
@@ -65,6 +65,10 @@ impl Links for Router {
             (state.heard, state.is_gone_for(self.clock.now(), age))
         };
         is_gone || heard.is_some_and(|heard| self.is_dead(&peer.name, heard))
+    }
+
+    fn mailboxes(&self) -> Vec<Arc<Mailbox>> {
+        self.mailboxes.read().iter().cloned().collect()
     }
 
     fn report_lost_history(&self, gap: &Gap) {

@@ -316,8 +316,8 @@ impl Router {
                 self.history.follow_other_instances().await;
             }
             let guard = self.lock_key(publish).await;
-            if let Some(seen) =
-                guard.as_ref().and_then(|it| it.seen).filter(|it| self.replaces(it, publish))
+            if let Some(guard) = &guard
+                && let Some(seen) = self.first_use(guard, publish).await
             {
                 return Err(seen);
             }
@@ -339,7 +339,9 @@ impl Router {
     fn repeated(self: &Arc<Self>, publish: &Publish, seen: &SeenKey) -> EnqueuedPublish {
         let (KeyUse { start, first, .. }, is_kept) = (seen.used, publish.history.is_some());
         let store = publish.history.as_ref().is_some_and(|kept| kept.keep.store);
-        let (copies, is_stored) = (is_kept.into(), store && seen.durability.stored >= Some(first));
+        let is_safe = seen.durability.covers(first, store);
+        let (copies, is_stored) =
+            (is_kept.into(), store && is_safe && seen.durability.stored.is_some());
         let published = Published {
             start,
             first,

@@ -2,6 +2,7 @@
 //!
 //! It is not if the first batch reaches all subscribers in any case: it is from this start, or a
 //! second node or a store has it. Otherwise each node drops the repeat if it has the first batch.
+//! That is too late for a latest value, so the node first looks its key up on the other nodes.
 //!
 //! Invariant: a node handles one publish with a key at a time.
 
@@ -15,7 +16,7 @@ use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::once::{Durability, OnceKey, SeenKey};
 
-use super::{Publish, Router, RouterHandle};
+use super::{DeliveryScope, Publish, Router, RouterHandle};
 
 /// The other publish with the key waits only if a link or a large topic is busy.
 const BUSY_PAUSE: Duration = Duration::from_millis(5);
@@ -63,6 +64,19 @@ impl Router {
         Some(KeyGuard { busy, key, seen: self.seen(publish, key) })
     }
 
+    /// The earlier batch that makes the publish unnecessary.
+    pub(super) async fn first_use(&self, guard: &KeyGuard, publish: &Publish) -> Option<SeenKey> {
+        if let Some(seen) = guard.seen.filter(|seen| self.replaces(seen, publish)) {
+            return Some(seen);
+        }
+        let keep = publish.history.as_ref()?.keep;
+        let is_value = keep.latest && publish.reach == DeliveryScope::Cluster;
+        if !is_value || guard.key.is_of_outbox() {
+            return None;
+        }
+        self.history.find_value_key(&publish.topic, guard.key, keep.store).await
+    }
+
     /// Whether the batch that this node has seen makes the publish unnecessary.
     pub(super) fn replaces(
         &self,
@@ -76,8 +90,8 @@ impl Router {
                 .is_some_and(|it| durability.covers(used.first, it.keep.store))
     }
 
-    /// All nodes receive a latest value that has a key. Otherwise a late repeat through one of them
-    /// would replace a newer value.
+    /// All nodes receive a latest value that has a key, so that the key outlasts the start that has
+    /// accepted it.
     pub(super) fn add_other_queues(&self, send_queues: &mut SmallVec<[Arc<Mailbox>; 8]>) {
         for queue in self.peers.all().iter().filter_map(|peer| peer.send_queue.read().clone()) {
             if !send_queues.iter().any(|other| Arc::ptr_eq(other, &queue)) {

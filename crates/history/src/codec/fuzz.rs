@@ -36,9 +36,10 @@ mod samples {
     use waxwing_pubsub::history::copies::{CountingCopy, Tail};
     use waxwing_pubsub::history::log::{Content, Deletion, Item, Items, NewerTopics, TopicItems};
     use waxwing_pubsub::history::{LogPart, Position, Since, Stamp, Start};
+    use waxwing_pubsub::once::{Durability, SeenKey};
     use waxwing_pubsub::{Batch, MessagesBuilder, OnceKey, Origin};
 
-    use super::super::{HeardStart, KeyUse, Offer, Read, Usage, ago};
+    use super::super::{HeardStart, KeyAnswer, KeyUse, Offer, Read, Usage, ago};
     use super::{Call, NOW, Reply, hasher};
 
     fn origin() -> Arc<Origin> {
@@ -134,10 +135,17 @@ mod samples {
             ("read", Call::Read(Read { topics, ended: vec![start], bytes_max: 1_000 })),
             ("delete", Call::Delete(deletion(), Stamp::default())),
             ("latest", Call::Latest(vec![(topic("room"), Stamp(11))])),
+            ("key", Call::Key(topic("room"), key_use().key)),
         ]
     }
 
+    fn key_use() -> KeyUse {
+        KeyUse { key: OnceKey::of_outbox(b"rows"), start: start(), first: 5, time_ms: 1_000 }
+    }
+
     pub(super) fn replies() -> Vec<(&'static str, Reply)> {
+        let durability = Durability { copied: 6, stored: Some(4) };
+        let seen = SeenKey { used: key_use(), durability, is_lost: false };
         let topics = vec![(topic("room"), 6)];
         let topics = NewerTopics { topics, upto: 12, more: true, floor: 2 };
         let part = |generation, batches| LogPart {
@@ -174,6 +182,14 @@ mod samples {
             ("read-stamps", Reply::Read { topics: vec![parts, Vec::new()], heard }),
             ("deleted-logs", Reply::Delete { messages: 2, logs: vec![(start(), 2)], key: None }),
             ("latest-heard", Reply::Latest),
+            (
+                "key",
+                Reply::Key(KeyAnswer {
+                    seen: Some(seen),
+                    is_logged: true,
+                    value: (Stamp(11), true),
+                }),
+            ),
             ("refused", Reply::Refused("why".to_owned())),
         ]
     }

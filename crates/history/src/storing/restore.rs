@@ -331,15 +331,12 @@ impl HistoryService {
             return history.progress.lock().learn(start, node, upto, ended_at);
         }
         self.subscribers.needs_marks.store(true, Ordering::Relaxed);
-        let has_passed = history.progress.lock().has_passed(start, upto);
-        if has_passed {
-            self.subscribers.passed_number.store(self.registry.take_number(), Ordering::SeqCst);
-        }
         // An unread end lacks the topics without `store`.
-        if history.progress.lock().learn_restored(start, node, upto, ended_at) || has_passed {
+        if history.progress.lock().learn_restored(start, node, upto, ended_at) {
             self.links()
                 .report_lost_history(&Gap::possible(Some(node.clone()), GapReason::MemberLost));
         }
+        self.read_again();
         self.note_doubt();
     }
 }

@@ -187,6 +187,11 @@ impl Log {
         self.upto
     }
 
+    /// The start has no further item up to this number.
+    pub fn advance(&mut self, upto: u64) {
+        self.upto = self.upto.max(upto);
+    }
+
     /// Topics without an item may have had messages up to this number. If it rises above the end of
     /// an interrupted copy, the copy has to begin again.
     pub fn floor(&self) -> u64 {

@@ -3,15 +3,18 @@
 //! - Of each start, one log counts: that of its node, or else the copy that its node has announced
 //!   last. Messages that only another copy lacks were never confirmed.
 //! - Messages of one start keep their order. Between starts, their stamps decide.
-//! - Messages behind the bound arrive live, so they are left out.
+//! - Messages behind the bound arrive live, so they are left out. Only a latest value is read
+//!   wherever it is.
 //!
 //! Invariant: without a `Loss`, every confirmed message after the client's position and up to the
-//! bound is in the result, once.
+//! bound is in the result, once, and the new position passes no message that a copy lacks.
 
+mod evidence;
 mod repeats;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
@@ -21,6 +24,7 @@ use std::time::Duration;
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
 
+use self::evidence::{Evidence, Reader};
 use super::copies::OLD_AFTER;
 use super::log::{NOT_STORED, TopicItems};
 use super::position::{Position, Since, Start};
@@ -50,8 +54,10 @@ pub struct Answers {
     pub parts: Vec<LogPart>,
     /// What the nodes know of each start.
     pub heard: Arc<HashMap<Start, StartInfo>>,
-    /// Starts that were live a moment ago. They may still confirm messages that no copy has yet.
+    /// Starts that were live a moment ago. Their nodes may answer soon.
     pub recent: Arc<BTreeSet<Start>>,
+    /// Starts whose end the reader has not read, because they run or have just ended.
+    pub unread: Arc<BTreeSet<Start>>,
     /// For how long the topic keeps messages.
     pub age: Duration,
     /// The topic's positions omit starts that ended before this time, in milliseconds since 1970.
@@ -62,9 +68,6 @@ pub struct Answers {
     pub is_incomplete: bool,
     /// Whether the reader has lost at least half of the nodes. They may be live and have the logs.
     pub is_cut_off: bool,
-    /// Whether the nodes behind such a cut can confirm messages of the topic. One node can do so
-    /// only with `store`.
-    pub is_confirmable_elsewhere: bool,
 }
 
 /// What all nodes together know of a start.
@@ -81,16 +84,6 @@ pub struct StartInfo {
     pub ended_ago: Option<Duration>,
     /// A node has found no log of the start, so it lists the start until that may return.
     pub is_missing: bool,
-}
-
-impl StartInfo {
-    /// Whether a client with this position left before the start ended. `None` if no node knows the
-    /// end.
-    fn ended_after(&self, position: &Position) -> Option<bool> {
-        let mut ends = self.ended.iter().peekable();
-        ends.peek()?;
-        Some(ends.all(|(start, number)| position.get(start).is_none_or(|has| has < number)))
-    }
 }
 
 /// The messages of a topic that a client requests.
@@ -150,8 +143,11 @@ pub struct MissedMessages {
     /// Each has the position that the client has with it.
     pub batches: Vec<Arc<Batch>>,
     /// The client's position after these messages. If there are no `more`, it covers
-    /// `ReadRange::upto`.
+    /// `ReadRange::upto`, apart from the *ceilings*: the ends of copies that are shorter.
     pub position: Position,
+    /// For a latest value, the last numbers of the logs above `ReadRange::upto`. The mailbox skips
+    /// messages up to them.
+    pub beyond: Position,
     /// Further messages follow.
     pub more: bool,
     pub loss: Option<Loss>,
@@ -159,146 +155,97 @@ pub struct MissedMessages {
     pub keys: Arc<[KeyUse]>,
 }
 
-/// Selects and orders the messages of a topic that a client wants.
-///
-/// For each start:
-///
-/// - its own log counts, or else the copy whose generation is the highest that any node knows;
-/// - if the client has a higher number than the copy, nothing is missing: those messages were never
-///   confirmed;
-/// - if the bound is higher than the end of the copy, the same is true of the messages in between.
-///   But `Loss::NoAnswer` if the start is `recent`: its node may have been silent for a short time
-///   only, and then confirms them. So may nodes behind a cut;
-/// - if the client's number is below the floor, `Loss::Evicted` or `Loss::RuleIsNewer`;
-/// - if the position or the bound has a start without any log that counts, `Loss::UnknownStart`. It
-///   is `Loss::NoAnswer` if another node may have the log, or if the start is `recent`. Nothing is
-///   missing if no node knows a copy, because then nothing was confirmed;
-/// - the same holds for any listed start that ended after the client's position. Without a
-///   position, it holds if the start may have had a message that the client wants;
-/// - if only other positions have the start, it counts if the client left before its end. Nodes
-///   that learned of the start after its end are not sure of that. So a client that has a later
-///   start of the same node gets the messages that are left, but no loss. It has the messages from
-///   before `Answers::omitted_ms`.
-///
-/// The position then includes the lost messages, so that the client learns of each loss once.
-pub fn merge(answers: Answers, wanted: &ReadRange) -> MissedMessages {
-    let may_be_elsewhere = answers.is_incomplete || answers.is_cut_off;
-    let may_be_confirmed = answers.is_incomplete || answers.is_confirmable_elsewhere;
-    let Answers { parts, heard, recent, age, omitted_ms, now_ms, is_incomplete, .. } = answers;
-    let mut logs = counting(parts, &heard);
-    for copy in logs.values_mut().filter(|log| log.generation.is_some()) {
-        // Its holder judges by the longest age of all topics.
-        copy.is_old |= heard.get(&copy.start).and_then(|it| it.ended_ago) >= Some(age + OLD_AFTER);
-    }
-    let mut position = Position::default();
+/// Selects and orders the messages of a topic that a client wants. `Evidence` lists what a read can
+/// find of a start. After a loss, the position includes the lost messages, so that the client
+/// learns of each loss once.
+pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
+    let mut logs = counting(std::mem::take(&mut answers.parts), &answers);
     // Without a bound, the messages of an unknown start may be missing.
     let mut losses =
-        Vec::from_iter((is_incomplete && wanted.upto.is_none()).then_some(Loss::NoAnswer));
+        Vec::from_iter((answers.is_incomplete && wanted.upto.is_none()).then_some(Loss::NoAnswer));
+    let (mut wanted, mut beyond) = (Cow::Borrowed(wanted), Position::default());
     if wanted.since == Since::Latest {
+        if let Some(upto) = &mut wanted.to_mut().upto {
+            beyond = extend_to_values(upto, &logs);
+        }
         losses.extend(select_value(&mut logs));
     }
+    let (wanted, keys) = (&*wanted, repeats::keys(logs.values(), &wanted));
+    let reader = Reader { answers: &answers, wanted };
+    let known = wanted.position().into_iter().chain(&wanted.upto).flat_map(Position::iter);
+    let starts = known.map(|(start, _)| start).chain(answers.heard.keys().copied());
+    let starts: BTreeSet<Start> = starts.chain(logs.keys().copied()).collect();
+    let classify = |start| (start, reader.classify(start, logs.remove(&start)));
+    let found: Vec<(Start, Evidence)> = starts.into_iter().map(classify).collect();
 
-    let known = [wanted.position(), wanted.upto.as_ref()];
-    let starts = known.into_iter().flatten().flat_map(Position::iter).map(|(start, _)| start);
-    for start in starts.filter(|start| !logs.contains_key(start)) {
-        let [has, upto] = known.map(|position| position?.get(start));
-        if upto.is_none_or(|upto| has.unwrap_or_default() < upto) {
-            losses.extend(match heard.get(&start).map(|it| it.generation) {
-                _ if may_be_elsewhere || recent.contains(&start) => Some(Loss::NoAnswer),
-                Some(0) => None,
-                None if upto.is_some() => None,
-                Some(_) | None => Some(Loss::UnknownStart),
-            });
-        }
-        // A client that tries again needs its number.
-        let has = has.filter(|_| may_be_elsewhere || upto.is_some());
-        if let Some(number) = has.max(upto) {
-            position.set(start, number);
-        }
-    }
-    let is_unfinished = |log: &LogPart| {
-        let [has, upto] = known.map(|position| position?.get(log.start));
-        let is_short = upto > has && upto > Some(log.upto);
-        log.generation.is_some() && is_short && (may_be_confirmed || recent.contains(&log.start))
-    };
-    losses.extend(logs.values().any(is_unfinished).then_some(Loss::NoAnswer));
-
-    let ended_after_client = |start: &Start| heard.get(start)?.ended_after(wanted.position()?);
-    let has_later = |start: Start| {
-        let Some(StartInfo { node, .. }) = heard.get(&start) else { return false };
-        let is_later = |(other, _): (Start, u64)| {
-            other > start && heard.get(&other).is_some_and(|other| other.node == *node)
-        };
-        wanted.position().is_some_and(|it| it.iter().any(is_later))
-    };
-    // A client that has been back since has learned of a missing log.
-    let was_away =
-        |start: &Start| ended_after_client(start).map(|is_after| is_after && !has_later(*start));
-    let oldest_ms = LazyCell::new(|| oldest_wanted_ms(&logs, &wanted.since));
-    for (start, it) in heard.iter().filter(|(_, it)| it.generation > 0) {
-        let floor = logs.get(start).map(|log| log.items.floor);
-        let is_lost = match (wanted.position(), it.ended_ago) {
-            _ if floor.is_some_and(|floor| floor != NOT_STORED) => false,
-            // `Source::new` judges a log without the topic.
-            (Some(_), _) => floor.is_none() && was_away(start) == Some(true),
-            // A bound has all starts that have not ended.
-            (None, None) => wanted.upto.is_none(),
-            (None, Some(ago)) => {
-                let has_value = it.is_missing && wanted.since == Since::Latest;
-                let ended_ms = u128::from(now_ms).saturating_sub(ago.as_millis());
-                (has_value || ago < age + OLD_AFTER) && ended_ms >= u128::from(*oldest_ms)
-            }
-        };
-        let is_silent = may_be_elsewhere && floor.is_none();
-        losses.extend(is_lost.then_some(if is_silent {
-            Loss::NoAnswer
-        } else {
-            Loss::UnknownStart
-        }));
-    }
-
-    let has_only_later =
-        |start| has_later(start) && wanted.position().is_some_and(|it| it.get(start).is_none());
-    let (keys, mut sources) = (repeats::keys(logs.values(), wanted), Vec::new());
-    let needed = logs.into_values().filter_map(|log| {
-        let start = log.start;
-        let is_stored = log.items.floor != NOT_STORED;
-        let ended_later = if is_stored { ended_after_client(&start) } else { was_away(&start) };
-        let ended_later = ended_later.filter(|_| log.generation.is_some());
-        let (source, loss) = Source::new(log, wanted, ended_later)?;
-        Some((source, loss.filter(|_| !has_only_later(start))))
-    });
-    for (mut source, loss) in needed {
-        losses.extend(loss);
-        if has_only_later(source.start) {
-            source.batches.retain(|(batch, _)| batch.head().time_ms >= omitted_ms);
-        }
-        source.note(&mut position);
-        sources.push(source);
-    }
-    position.receipts = repeats::find(&mut sources, &keys, wanted);
-    let (batches, more) = select(&mut sources, wanted, &mut position);
+    let logs = || found.iter().filter_map(|(_, evidence)| evidence.log());
+    let oldest_ms = LazyCell::new(|| oldest_wanted_ms(logs(), &wanted.since));
+    losses.extend(found.iter().filter_map(|(start, it)| reader.missing(*start, it, || *oldest_ms)));
+    let sources = found.into_iter().filter_map(|(start, evidence)| reader.source(start, evidence));
+    let (mut sources, evictions): (Vec<Source>, Vec<_>) = sources.unzip();
+    losses.extend(evictions.into_iter().flatten());
     // `NoAnswer` comes first, because its caller can try again.
     let reasons = [Loss::NoAnswer, Loss::UnknownStart, Loss::Evicted, Loss::RuleIsNewer];
     let loss = reasons.into_iter().find(|reason| losses.contains(reason));
-    MissedMessages { batches, position, more, loss, keys: keys.into() }
+
+    let mut position = Position::default();
+    for source in &mut sources {
+        let bound = loss.and(wanted.upto.as_ref()).and_then(|upto| upto.get(source.start));
+        source.upto = source.upto.max(bound.unwrap_or_default());
+        source.note(&mut position);
+    }
+    position.receipts = repeats::find(&mut sources, &keys, wanted);
+    let (batches, more) = select(&mut sources, wanted, &mut position);
+    debug_assert!(follow(wanted.position(), &batches), "a read repeats or reorders messages");
+    MissedMessages { batches, position, beyond, more, loss, keys: keys.into() }
+}
+
+/// Whether the messages of each start rise, and are new to a client at this position.
+pub(crate) fn follow(position: Option<&Position>, batches: &[Arc<Batch>]) -> bool {
+    let mut has = position.cloned().unwrap_or_default();
+    let mut kept = batches.iter().filter_map(|batch| Some((batch.start()?, batch)));
+    kept.all(|(start, batch)| {
+        let is_new = has.get(start) < Some(batch.head().first);
+        has.set(start, batch.last());
+        is_new
+    })
 }
 
 /// The log that counts for each start.
-fn counting(parts: Vec<LogPart>, heard: &HashMap<Start, StartInfo>) -> BTreeMap<Start, LogPart> {
+fn counting(parts: Vec<LogPart>, Answers { heard, age, .. }: &Answers) -> BTreeMap<Start, LogPart> {
     // Two nodes with the same copy may have evicted different messages.
     let rank = |log: &LogPart| {
         (log.generation.is_none(), log.generation, log.upto, Reverse(log.items.floor))
     };
     let mut logs = BTreeMap::<Start, LogPart>::new();
-    for part in parts {
-        let latest = heard.get(&part.start).map_or(0, |it| it.generation);
+    for mut part in parts {
+        let known = heard.get(&part.start);
+        // The holder of a copy judges by the longest age of all topics.
+        let is_old = known.and_then(|it| it.ended_ago) >= Some(*age + OLD_AFTER);
+        part.is_old |= part.generation.is_some() && is_old;
+        let latest = known.map_or(0, |it| it.generation);
         let counts = part.generation.is_none_or(|generation| generation >= latest);
         if counts && logs.get(&part.start).is_none_or(|log| rank(log) < rank(&part)) {
             logs.insert(part.start, part);
         }
     }
     logs
+}
+
+/// Raises the bound to the newest message of each log, and returns the raised numbers. Otherwise an
+/// earlier value could arrive after the latest one, or the latest one could fail to arrive.
+fn extend_to_values(upto: &mut Position, logs: &BTreeMap<Start, LogPart>) -> Position {
+    let mut beyond = Position::default();
+    for LogPart { start, generation, items, .. } in logs.values() {
+        let last = items.batches.last().map_or(items.floor, |batch| batch.last());
+        // A copy without a bound is read to its end in any case.
+        let bound = upto.get(*start).or(generation.is_none().then_some(0));
+        if last != NOT_STORED && bound.is_some_and(|bound| bound < last) {
+            upto.set(*start, last);
+            beyond.set(*start, last);
+        }
+    }
+    beyond
 }
 
 /// Removes the messages that precede the highest stamp of the topic. If the message with this stamp
@@ -318,7 +265,7 @@ fn select_value(logs: &mut BTreeMap<Start, LogPart>) -> Option<Loss> {
 }
 
 /// Older messages don't matter to a client without a position.
-fn oldest_wanted_ms(logs: &BTreeMap<Start, LogPart>, since: &Since) -> u64 {
+fn oldest_wanted_ms<'a>(logs: impl Iterator<Item = &'a LogPart>, since: &Since) -> u64 {
     let (from_ms, most) = match *since {
         Since::Position(_) => return 0,
         Since::Time(ms) => return ms,
@@ -326,7 +273,7 @@ fn oldest_wanted_ms(logs: &BTreeMap<Start, LogPart>, since: &Since) -> u64 {
         Since::Replay { from_ms, most } => (from_ms, most),
         Since::Latest => (0, 1),
     };
-    let batches = logs.values().flat_map(|log| &log.items.batches);
+    let batches = logs.flat_map(|log| &log.items.batches);
     let mut times: Vec<_> =
         batches.flat_map(|it| (0..it.count()).map(|_| it.head().time_ms)).collect();
     times.sort_unstable();
@@ -399,42 +346,15 @@ struct Source {
 }
 
 impl Source {
-    /// `ended_later` is the result of `StartInfo::ended_after` for a copy. Returns `None` if the
-    /// start doesn't matter to the client.
-    fn new(
-        log: LogPart,
-        wanted: &ReadRange,
-        ended_later: Option<bool>,
-    ) -> Option<(Self, Option<Loss>)> {
-        let LogPart { start, generation, upto: end, items, is_newer, is_old, .. } = log;
+    fn without_messages(start: Start, has: u64) -> Self {
+        Self { start, has, upto: has, ..Self::default() }
+    }
+
+    /// The log's messages up to this number, and the loss if the client needs evicted ones.
+    fn new(log: LogPart, upto: u64, wanted: &ReadRange) -> (Self, Option<Loss>) {
+        let LogPart { start, items, is_newer, is_old, .. } = log;
         let has = wanted.position().map(|position| position.get(start));
-        let bound = wanted.upto.as_ref().map(|upto| upto.get(start));
-        let is_omitted = is_old && bound.flatten().is_none();
-        let is_needed = match (has, bound) {
-            // Positions can lack a start that was over, or one that had not begun.
-            (Some(None), _) if ended_later.is_some() => ended_later == Some(true),
-            (Some(None), _) if is_old => false,
-            (None, Some(None)) if injected_bugs::is(InjectedBug::EndOfStartForgotten) => is_old,
-            // The start has ended, and positions no longer have it.
-            (None, Some(None)) if generation.is_some() => true,
-            // The start is so new that all its messages arrive live.
-            (None | Some(None), Some(None)) => is_old,
-            _ => true,
-        };
-        if !is_needed {
-            let has = bound.flatten()?;
-            let source = Self { start, has, upto: has, is_omitted, ..Self::default() };
-            return Some((source, None));
-        }
-        if items.floor == NOT_STORED {
-            // The log may have continued behind its stored end, so no number proves anything.
-            let is_lost = has.is_some() && ended_later != Some(false);
-            let is_omitted = bound.flatten().is_none();
-            let has = has.flatten().max(bound.flatten())?;
-            let source = Self { start, has, upto: has, is_omitted, ..Self::default() };
-            return Some((source, is_lost.then_some(Loss::UnknownStart)));
-        }
-        let upto = bound.flatten().unwrap_or(end);
+        let is_omitted = is_old && wanted.upto.as_ref().is_none_or(|it| it.get(start).is_none());
         let before_first = items.batches.first().map(|batch| batch.head().first.saturating_sub(1));
         let has = match has {
             Some(has) => has.unwrap_or_default(),
@@ -461,7 +381,7 @@ impl Source {
         let next = items.next.non_zero();
         let source =
             Self { start, has, upto, batches, is_cut, next, is_omitted, ..Self::default() };
-        Some((source, (!is_whole).then_some(loss)))
+        (source, (!is_whole).then_some(loss))
     }
 
     fn messages(&self) -> u64 {

@@ -55,6 +55,11 @@ impl Start {
         parse_digits(&id).map(|(start, _)| start)
     }
 
+    /// A byte in which most starts differ.
+    pub(crate) const fn suffix(self) -> u8 {
+        self.random as u8
+    }
+
     pub fn id(self, number: u64) -> [u8; ID_LEN] {
         let mut id = [0; ID_LEN];
         id[..13].copy_from_slice(&base32(self.incarnation));

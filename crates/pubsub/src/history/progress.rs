@@ -65,8 +65,6 @@ struct StartProgress {
     heard: u64,
     /// Time of the last one. `None` for a start that had ended before this node began.
     heard_at: Option<Time>,
-    /// Up to which number this node has read the end from a copy. 0 if there was no copy.
-    copied: Option<u64>,
     /// The topics whose positions have the start.
     coverage: Coverage,
 }
@@ -225,6 +223,7 @@ impl Progress {
                 start.advance(next.saturating_sub(1));
             }
         }
+        debug_assert!(self.is_consistent());
     }
 
     /// The node of a start has announced which copy of its log counts. Its messages can be
@@ -236,8 +235,12 @@ impl Progress {
         self.start(start, node).hear(now);
     }
 
-    /// The starts that have sent something since this time. Messages that their copies lack can
-    /// still be confirmed.
+    /// The starts whose end this node has not read.
+    pub fn unread(&self) -> BTreeSet<Start> {
+        self.starts.iter().filter(|it| it.ended.is_none()).map(|it| it.start).collect()
+    }
+
+    /// The starts that have sent something since this time.
     pub fn heard_since(&self, time: Time) -> BTreeSet<Start> {
         let is_recent = |start: &&StartProgress| start.heard_at.is_some_and(|at| at >= time);
         self.starts.iter().filter(is_recent).map(|start| start.start).collect()
@@ -326,7 +329,6 @@ impl Progress {
     pub fn end_is_read(&mut self, end: &UnreadEnd, upto: u64, now: Time) {
         let start = self.start(end.start, &end.node);
         start.advance(upto);
-        start.copied = Some(upto).filter(|_| !end.is_live);
         if end.is_live {
             // The node itself has answered.
             start.heard_at = Some(now);
@@ -341,6 +343,7 @@ impl Progress {
                 (node.has_lost, node.missed) = (false, HashSet::default());
             }
         }
+        debug_assert!(self.is_consistent());
     }
 
     /// Adds a start that had ended before this node began. Its messages up to this number were
@@ -360,14 +363,6 @@ impl Progress {
         }
     }
 
-    /// Whether a restored log goes on behind its copy, where positions of this node have been.
-    pub fn has_passed(&self, start: Start, upto: u64) -> bool {
-        self.starts.iter().filter(|it| it.start == start).any(|it| {
-            let reached = it.recent.values().fold(it.upto, |all, recent| all.max(*recent));
-            it.copied.is_some_and(|copied| copied < upto.min(reached))
-        })
-    }
-
     /// Like `learn`, for a log that a node has restored. If this node has followed the start, it
     /// reads the end again. Returns whether it had not read the end yet.
     pub fn learn_restored(
@@ -383,7 +378,6 @@ impl Progress {
         };
         let was_unread = known.ended.is_none();
         known.ended.take_if(|_| known.upto < upto);
-        known.copied = None;
         was_unread
     }
 
@@ -396,6 +390,13 @@ impl Progress {
                 |node: &NodeProgress| node.start.is_none_or(|newest| newest == start.start);
             !start.is_omitted || nodes.get(&start.node).is_some_and(may_return)
         });
+    }
+
+    /// The starts are sorted, and only a doubted node has missed or lost something.
+    fn is_consistent(&self) -> bool {
+        let is_sure = |node: &NodeProgress| !node.has_lost && node.missed.is_empty();
+        self.starts.is_sorted_by(|one, next| one.start < next.start)
+            && self.nodes.values().all(|node| node.is_doubted || is_sure(node))
     }
 
     fn index(&self, start: Start) -> Result<usize, usize> {
@@ -417,7 +418,6 @@ impl Progress {
                     is_omitted,
                     heard,
                     heard_at,
-                    copied: None,
                     coverage: Coverage::default(),
                 },
             );

@@ -23,7 +23,7 @@ impl Receipts {
         self.0.push((key, time_ms / 1_000));
     }
 
-    pub(crate) fn add_all(&mut self, other: &Self) {
+    pub fn add_all(&mut self, other: &Self) {
         other.iter().for_each(|(key, time_ms)| self.add(key, time_ms));
     }
 

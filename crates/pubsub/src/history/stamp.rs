@@ -38,6 +38,15 @@ impl StampClock {
         Stamp(last(before.unwrap_or_default()))
     }
 
+    /// Like `take`, for a latest value. The last byte of its stamp is the start's `suffix`, because
+    /// neither of two values with equal stamps would supersede the other.
+    pub fn take_for_value(&self, now_ms: u64, count: u32, suffix: u8) -> Stamp {
+        let Stamp(lowest) = self.take(now_ms, count);
+        let stamp = lowest.saturating_add(suffix.wrapping_sub(lowest as u8).into());
+        self.0.fetch_max(stamp, Ordering::AcqRel);
+        Stamp(stamp)
+    }
+
     /// Notes a stamp of another node.
     pub fn observe(&self, stamp: Stamp) {
         if !injected_bugs::is(InjectedBug::WallClocksDecide) {
@@ -65,5 +74,13 @@ mod tests {
         let after_step_back = behind.take(0, 1);
         assert!(first < second && second < after_step_back);
         assert_eq!(behind.take(40_000, 1), Stamp(Stamp::at(40_000).0 + 1));
+    }
+
+    #[test]
+    fn values_of_one_millisecond_have_different_stamps() {
+        let (one, other) = (StampClock::default(), StampClock::default());
+        let first = one.take_for_value(1_000, 1, 7);
+        assert_ne!(first, other.take_for_value(1_000, 1, 0));
+        assert!(first < one.take(1_000, 1) && first < one.take_for_value(1_000, 1, 7));
     }
 }

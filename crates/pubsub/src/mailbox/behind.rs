@@ -15,15 +15,15 @@
 //! The mailbox of a client that returns is behind from the beginning, and catches up from the
 //! client's position.
 //!
-//! A client that returns can also be *ahead*. If a node falls silent, some of its last messages may
-//! have reached only the client's former node. This node and the copy of the log lack them. If the
-//! silent node comes back, they arrive here, and the mailbox leaves them out (`ahead`).
+//! After a read, the client's position can differ from that of the node (`difference`). If a node
+//! falls silent, some of its last messages may have reached only the client's former node, or only
+//! this one.
 //!
 //! Invariant: a mailbox gets each message of the topic once, in the order of its start, in spite of
 //! all events between the steps. Messages that fill a hole may come after later ones of other
 //! topics.
 
-mod ahead;
+mod difference;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -33,10 +33,11 @@ use foldhash::fast::RandomState;
 use parking_lot::MutexGuard;
 use waxwing_base::types::{Time, Topic};
 
-use self::ahead::Ahead;
+use self::difference::Difference;
 use super::queue::QueueState;
 use super::{Mailbox, MailboxEntry, PushOutcome, wake, wake_writer};
-use crate::history::Position;
+use crate::history::merge::follow;
+use crate::history::{Position, Receipts};
 use crate::once::KeyUse;
 use crate::{Batch, Gap, GapReason};
 
@@ -44,12 +45,14 @@ use crate::{Batch, Gap, GapReason};
 #[derive(Debug, Default)]
 pub(super) struct Behind {
     topics: HashMap<Topic, Missing, RandomState>,
-    /// The topics in which the client is ahead of this node.
-    ahead: HashMap<Topic, Ahead, RandomState>,
+    /// The topics in which the client's position differs from that of this node.
+    differences: HashMap<Topic, Difference, RandomState>,
     /// Whether a task knows of the mailbox and will read for it.
     is_listed: bool,
     /// Number of calls of `begin_join` and `begin_fill`.
     begun: u64,
+    /// `begun` at the last call of `note_return`.
+    outdated: u64,
 }
 
 #[derive(Debug)]
@@ -92,8 +95,10 @@ pub struct Fill {
     pub reached: Option<Position>,
     /// For messages that no node has any more.
     pub gap: Option<Gap>,
-    /// The client's position at the end of the hole. The positions of later messages cover it.
+    /// The client's position at the end of the hole. The positions of later messages follow it.
     pub position: Position,
+    /// See `MissedMessages::beyond`.
+    pub beyond: Position,
     /// See `MissedMessages::keys`.
     pub keys: Arc<[KeyUse]>,
 }
@@ -150,6 +155,18 @@ impl Mailbox {
         is_new
     }
 
+    /// A log may have returned. Returns the topics in which the client's position has a ceiling.
+    /// Reads that have begun are repeated if they end with one.
+    pub(crate) fn note_return(&self) -> Vec<Topic> {
+        let mut state = self.state.lock();
+        state.behind.iter_mut().for_each(|behind| behind.outdated = behind.begun);
+        let all = state.behind.iter().flat_map(|behind| &behind.differences);
+        let mut topics = Vec::from_iter(all.filter(|it| it.1.has_ceiling()).map(|it| it.0.clone()));
+        // A simulation must repeat exactly.
+        topics.sort_unstable_by_key(Topic::hash64);
+        topics
+    }
+
     /// The topics that this mailbox is behind on, apart from joins and those that are being read.
     /// If there are none, the mailbox is listed again when it next falls behind.
     pub fn take_behind(&self) -> Vec<Topic> {
@@ -178,7 +195,7 @@ impl Mailbox {
         join: Option<u64>,
     ) -> Option<Hole> {
         let mut state = self.state.lock();
-        let Behind { topics, ahead, begun, .. } = &mut **state.behind.as_mut()?;
+        let Behind { topics, differences, begun, .. } = &mut **state.behind.as_mut()?;
         let missing = topics.get_mut(topic)?;
         let (has, reason) = match missing {
             Missing::Since(has, reason) if join.is_none() => (std::mem::take(has), *reason),
@@ -190,9 +207,9 @@ impl Mailbox {
         let beyond = has.beyond(&upto);
         upto.raise(&beyond);
         if beyond.is_empty() {
-            ahead.remove(topic);
+            differences.remove(topic);
         } else {
-            ahead.insert(topic.clone(), Ahead::new(beyond));
+            differences.insert(topic.clone(), Difference::new(beyond));
         }
         *begun += 1;
         let hole = Hole { after: join.is_none().then_some(has), upto, reason, number: *begun };
@@ -214,7 +231,7 @@ impl Mailbox {
     pub(crate) fn forget_behind(&self, topic: &Topic) {
         let mut state = self.state.lock();
         let missing = state.behind.as_mut().and_then(|behind| {
-            behind.ahead.remove(topic);
+            behind.differences.remove(topic);
             behind.topics.remove(topic)
         });
         if let Some(Missing::Filling { later, .. }) = missing {
@@ -233,14 +250,37 @@ pub(super) fn wake_after_change(mut state: MutexGuard<'_, QueueState>) {
     waiters.into_iter().for_each(Waker::wake);
 }
 
+impl Fill {
+    /// Drops a value from beyond the hole if the read may have missed an earlier message. The value
+    /// then arrives after that message.
+    fn let_earlier_values_pass(&mut self, later: Option<&[Arc<Batch>]>) {
+        let is_unseen =
+            |it: &Batch| it.start().is_some_and(|at| self.beyond.get(at) < Some(it.last()));
+        if let [value] = &self.batches[..]
+            && value.start().is_some()
+            && !is_unseen(value)
+            && later
+                .is_none_or(|all| all.iter().any(|it| is_unseen(it) && it.precedes(value.stamp())))
+        {
+            self.beyond = value.excluded_from(std::mem::take(&mut self.beyond));
+            self.position = value.position_before();
+            self.batches.clear();
+        }
+    }
+}
+
 impl Behind {
+    fn holds_back(&self, batch: &Batch) -> bool {
+        self.differences.get(batch.topic()).is_some_and(|it| it.holds_back(batch))
+    }
+
     /// The part of a batch or mark that is new to the client.
     fn new_part(&mut self, batch: &Arc<Batch>) -> Option<Arc<Batch>> {
         let topic = batch.topic();
-        let Some(ahead) = self.ahead.get_mut(topic) else { return Some(batch.clone()) };
-        let part = ahead.new_part(batch);
-        if ahead.is_empty() {
-            self.ahead.remove(topic);
+        let Some(difference) = self.differences.get_mut(topic) else { return Some(batch.clone()) };
+        let part = difference.new_part(batch);
+        if difference.is_empty() {
+            self.differences.remove(topic);
         }
         part
     }
@@ -254,8 +294,13 @@ impl QueueState {
         if batch.start().is_none() {
             return self.push_without_log(batch, now);
         }
-        match self.behind.as_mut().filter(|behind| !behind.ahead.is_empty()) {
+        match self.behind.as_mut().filter(|behind| !behind.differences.is_empty()) {
             None => self.push_logged(batch, now),
+            Some(behind) if behind.holds_back(batch) => {
+                let is_new =
+                    self.fall_behind(batch.topic(), batch.position_before(), GapReason::Link);
+                PushOutcome::Behind { is_new }
+            }
             Some(behind) => match behind.new_part(batch) {
                 Some(part) => self.push_logged(&part, now),
                 None => PushOutcome::Behind { is_new: false },
@@ -345,8 +390,8 @@ impl QueueState {
             }
             Some(Missing::Since(..) | Missing::Joining { .. }) => false,
             None => {
-                if let Some(ahead) = behind.ahead.get(topic) {
-                    ahead.raise(&mut position);
+                if let Some(difference) = behind.differences.get(topic) {
+                    difference.correct(&mut position);
                 }
                 behind.topics.insert(topic.clone(), Missing::Since(position, reason));
                 !std::mem::replace(&mut behind.is_listed, true)
@@ -354,7 +399,7 @@ impl QueueState {
         }
     }
 
-    fn fill(&mut self, topic: &Topic, filled: &Hole, fill: Fill) -> bool {
+    fn fill(&mut self, topic: &Topic, filled: &Hole, mut fill: Fill) -> bool {
         let Some(behind) = &mut self.behind else { return false };
         let is_same = |missing: &Missing| match missing {
             Missing::Filling { hole, .. } => hole.number == filled.number,
@@ -372,17 +417,30 @@ impl QueueState {
         if let Some(later) = &mut later {
             later.retain(|batch| !batch.key_use().is_some_and(is_repeat));
         }
+        fill.let_earlier_values_pass(later.as_deref());
+        let mut difference = behind.differences.remove(topic).unwrap_or_default();
+        let mut end = filled.upto.clone();
         if fill.reached.is_none() {
-            let mut ahead = behind.ahead.remove(topic).unwrap_or_default();
-            ahead.cover(fill.position, &filled.upto);
-            behind.ahead.extend((!ahead.is_empty()).then(|| (topic.clone(), ahead)));
+            if fill.gap.is_some() {
+                fill.position.raise(&end);
+            }
+            difference.cover(fill.position, &fill.beyond, &end);
         }
-        if let Some(ahead) = behind.ahead.get_mut(topic) {
+        if difference.has_ceiling() {
+            let is_outdated = filled.number <= behind.outdated;
+            later.take_if(|later| is_outdated || later.iter().any(|it| difference.holds_back(it)));
+            // The node may have had receipts for messages above the ceiling.
+            end.receipts = Receipts::default();
+        }
+        if !difference.is_empty() {
             // These positions may be raised, so they don't show that the node has caught up.
-            let mut copy = ahead.clone();
+            let mut copy = difference.clone();
             later = later.map(|later| later.iter().filter_map(|it| copy.new_part(it)).collect());
-            ahead.receipts = copy.receipts;
+            difference.receipts = copy.receipts;
+            behind.differences.insert(topic.clone(), difference);
         }
+        debug_assert!(follow(filled.after.as_ref(), &fill.batches), "a fill repeats messages");
+        debug_assert!(later.iter().all(|it| follow(Some(&end), it)), "a hole has a later message");
         if let Some(gap) = fill.gap {
             self.push_gap(gap);
         }
@@ -391,7 +449,7 @@ impl QueueState {
         }
         match (fill.reached, later) {
             (Some(reached), _) => self.fall_behind(topic, reached, filled.reason),
-            (None, None) => self.fall_behind(topic, filled.upto.clone(), filled.reason),
+            (None, None) => self.fall_behind(topic, end, filled.reason),
             (None, Some(later)) => {
                 later.into_iter().for_each(|batch| self.append(MailboxEntry::Batch(batch)));
                 false

@@ -196,6 +196,11 @@ impl SeenKeys {
         self.starts.insert(start, StartState { durability, has_ended: true, changed_ms: None });
     }
 
+    /// Whether a kill can still lose the batch.
+    pub(crate) fn is_at_risk(&self, used: KeyUse, store: bool) -> bool {
+        is_at_risk(&self.starts, &(used, store))
+    }
+
     pub(crate) fn add_receipt(&mut self, topic: &Topic, used: KeyUse, store: bool) {
         let receipts = self.receipts.entry(topic.clone()).or_default();
         receipts.retain(|(other, _)| other.key != used.key);

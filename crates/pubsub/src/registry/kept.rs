@@ -78,7 +78,12 @@ impl Registry {
             let mut log = self.history.own.lock();
             let first = self.numbers.fetch_add(count.into(), Ordering::Relaxed);
             let batch = make(first);
-            let stamp = self.history.stamps.take(batch.head().time_ms, count);
+            let (stamps, time_ms) = (&self.history.stamps, batch.head().time_ms);
+            let stamp = if keep.latest {
+                stamps.take_for_value(time_ms, count, self.history.start().suffix())
+            } else {
+                stamps.take(time_ms, count)
+            };
             let batch = batch.with_stamped_history(self.history.start(), Some(stamp));
             log.append(&batch, user, keep, now);
             batch
@@ -206,6 +211,17 @@ impl Registry {
             }
         }
         self.history.progress.lock().skip(start, topic, upto);
+    }
+
+    /// Lets the mailbox read the messages above its ceilings.
+    pub fn read_again(&self, mailbox: &Arc<Mailbox>) {
+        for topic in &mailbox.note_return() {
+            let stripe = self.stripe(topic).lock();
+            let is_subscribed = |it: &&TopicEntry| it.subscribers.position(mailbox.id()).is_some();
+            if let Some(entry) = stripe.get(topic).filter(is_subscribed) {
+                self.fall_behind(entry, mailbox, topic);
+            }
+        }
     }
 
     /// Redis clients have no positions, so they never fall behind.

@@ -14,6 +14,11 @@ use crate::Batch;
 use crate::history::{Position, Receipts, SecondCopy, Start};
 use crate::once::{Durability, KeyUse, SeenKeys};
 
+/// The messages of the outbox have receipts only with `store`, because they all have keys.
+fn has_receipt(used: KeyUse, store: bool) -> bool {
+    store || !used.key.is_of_outbox()
+}
+
 impl Registry {
     /// Whether `keys` was ever called. Until then, markers skip the keys.
     pub fn has_keys(&self) -> bool {
@@ -56,8 +61,7 @@ impl Registry {
         let earlier = seen.filter(|seen| {
             seen.used.repeats(&used) && !injected_bugs::is(InjectedBug::KeyStaysAtOrigin)
         });
-        // Version 0.3.0 can't read receipts, and the outbox has keys while a cluster is upgraded.
-        if is_next && (store || !used.key.is_of_outbox()) {
+        if is_next && has_receipt(used, store) {
             self.has_receipts.store(true, Ordering::Relaxed);
             keys.add_receipt(topic, used, store);
         }
@@ -75,6 +79,23 @@ impl Registry {
         {
             self.keys().put_receipts(topic, position);
         }
+    }
+
+    /// Gives the topic's positions receipts for batches that subscribers read from the logs of
+    /// running nodes, if a kill can still lose them. Returns the topic's receipts.
+    pub fn grant_receipts(&self, topic: &Topic, uses: &[KeyUse]) -> Receipts {
+        let store = self.history.keep(topic).is_some_and(|keep| keep.store);
+        let _stripe = self.stripe(topic).lock();
+        let mut position = self.position_of_topic(topic);
+        let mut keys = self.keys();
+        for used in uses.iter().filter(|used| position.get(used.start) >= Some(used.first)) {
+            if has_receipt(*used, store) && keys.is_at_risk(*used, store) {
+                self.has_receipts.store(true, Ordering::Relaxed);
+                keys.add_receipt(topic, *used, store);
+            }
+        }
+        keys.put_receipts(topic, &mut position);
+        position.receipts
     }
 
     /// Removes the receipts that a mailbox at this position can leave to the node.

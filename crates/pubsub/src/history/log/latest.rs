@@ -11,6 +11,7 @@ use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::Topic;
 
 use super::{Item, LatestStamps, Log, LogContent, Stamp};
+use crate::OnceKey;
 
 /// Number of items that one call of `latest_after` visits at most.
 const VISITED_MAX: usize = 2_000;
@@ -69,6 +70,13 @@ impl Log {
     /// Whether the log has messages, or has to report the loss of a latest value.
     pub(in crate::history) fn is_needed(&self) -> bool {
         !self.is_empty() || self.has_lost_values || self.traces.values().any(Item::is_lost_value)
+    }
+
+    /// The highest stamp of the topic, and the key of its message if this log has it.
+    pub(in crate::history) fn value_key(&self, topic: &Topic) -> (Stamp, Option<OnceKey>) {
+        let (highest, _) = self.value_of(topic);
+        let newest = self.topics.get(topic).and_then(|log| log.batches.back());
+        (highest, newest.filter(|it| !it.batch.precedes(highest)).and_then(|it| it.batch.once()))
     }
 
     /// `TopicItems::highest` and `TopicItems::is_value_lost`.

@@ -109,14 +109,18 @@ impl StartModel {
         }
     }
 
-    /// The confirmed messages that the client needs.
-    fn needed(&self) -> BTreeSet<u64> {
-        let confirmed = match self.case.holder {
+    /// Up to which number the messages are confirmed.
+    fn end(&self) -> u64 {
+        match self.case.holder {
             Holder::Copy(part) => self.place(part),
             Holder::Missing => 0,
             Holder::Node | Holder::SilentNode | Holder::EarlierCopy(_) => self.last,
-        };
-        let (has, upto) = self.wanted();
+        }
+    }
+
+    /// The confirmed messages that the client needs.
+    fn needed(&self) -> BTreeSet<u64> {
+        let (confirmed, (has, upto)) = (self.end(), self.wanted());
         let batches = self.batches.iter().filter(|batch| batch.last() <= confirmed);
         let numbers = batches.flat_map(|batch| batch.head().first..=batch.last());
         numbers.filter(|number| *number > has && *number <= upto).collect()
@@ -163,7 +167,7 @@ proptest! {
         let has = models.iter().filter_map(|it| Some((it.start, it.place(it.case.has?))));
         let upto = position(models.iter().map(|it| (it.start, it.wanted().1)));
         let mut wanted =
-            ReadRange { since: Since::Position(position(has)), upto: Some(upto.clone()), most };
+            ReadRange { since: Since::Position(position(has)), upto: Some(upto), most };
         let (mut found, mut losses) = (Vec::new(), Vec::new());
         loop {
             let mut answers = Answers::default();
@@ -177,7 +181,14 @@ proptest! {
             }
             found.extend(batches);
             if !more && !is_lost {
-                prop_assert!(upto.iter().all(|(start, number)| position.get(start) >= Some(number)));
+                for model in &models {
+                    let (number, (has, upto)) = (position.get(model.start), model.wanted());
+                    // Only a report lets a position pass the messages that no log has.
+                    let is_passed = loss.is_some() && number >= Some(upto);
+                    let is_earlier = losses.len() > usize::from(loss.is_some());
+                    let expected = upto.min(model.end()).max(has);
+                    prop_assert!(is_passed || is_earlier || number == Some(expected), "{:?}", position);
+                }
                 break;
             }
             prop_assert!(wanted.since != Since::Position(position.clone()), "no progress");
@@ -348,28 +359,39 @@ fn log_of_a_lost_node_is_not_gone() {
     assert_eq!([true, false].map(loss), [Some(Loss::NoAnswer), Some(Loss::UnknownStart)]);
 }
 
-/// A node was silent for a moment, and others have read the copy of its log. Now it sends a third
-/// message, and has not copied it yet.
+/// The reader's node has received a third message of a start, which the copy lacks.
 #[test]
-fn copy_of_recent_start_is_not_its_end() {
+fn position_stops_at_end_of_copy() {
     let mut model = model(1, [10, 20, 30]);
     let start = model.start;
-    let read = |model: &StartModel, upto, is_recent: bool| {
+    let read = |model: &StartModel, upto, is_unread: bool| {
         let since = Since::Position(position([(start, 1)]));
         let mut answers = Answers::default();
         model.answer(&since, usize::MAX, &mut answers);
-        answers.recent = Arc::new(is_recent.then_some(start).into_iter().collect());
+        answers.unread = Arc::new(is_unread.then_some(start).into_iter().collect());
         let upto = Some(position([(start, upto)]));
-        merge(answers, &ReadRange { since, upto, most: u32::MAX }).loss
+        let missed = merge(answers, &ReadRange { since, upto, most: u32::MAX });
+        (missed.loss, missed.position.get(start))
     };
     // Two of the three messages.
     model.case.holder = Holder::Copy(170);
-    assert_eq!(read(&model, 3, true), Some(Loss::NoAnswer));
-    assert_eq!(read(&model, 3, false), None, "the third message was never confirmed");
-    assert_eq!(read(&model, 2, true), None);
+    assert_eq!(read(&model, 3, true), (Some(Loss::NoAnswer), Some(3)));
+    assert_eq!(read(&model, 3, false), (None, Some(2)));
+    assert_eq!(read(&model, 2, true), (None, Some(2)));
     model.case.holder = Holder::Missing;
-    assert_eq!(read(&model, 3, true), Some(Loss::NoAnswer));
-    assert_eq!(read(&model, 3, false), None);
+    assert_eq!(read(&model, 3, true), (Some(Loss::NoAnswer), Some(3)));
+    assert_eq!(read(&model, 3, false), (None, Some(1)));
+}
+
+#[test]
+fn value_beyond_the_bound_replaces_earlier_ones() {
+    let models = [model(1, [10, 20, 30]), model(2, [15, 25, 40])];
+    let mut answers = Answers::default();
+    models.iter().for_each(|it| it.answer(&Since::Latest, usize::MAX, &mut answers));
+    let [upto, ends] = [1, 3].map(|number| position(models.iter().map(|it| (it.start, number))));
+    let missed = merge(answers, &ReadRange { since: Since::Latest, upto: Some(upto), most: 9 });
+    assert!(missed.batches.iter().map(|it| it.head().time_ms).eq([40]));
+    assert_eq!([missed.position, missed.beyond], [ends.clone(), ends]);
 }
 
 #[test]

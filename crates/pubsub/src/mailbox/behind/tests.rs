@@ -10,7 +10,7 @@ use waxwing_base::types::{ClusterName, Incarnation, Namespace, NodeName, Session
 
 use super::*;
 use crate::batch::Head;
-use crate::history::Start;
+use crate::history::{Stamp, Start};
 use crate::mailbox::Unanswered;
 use crate::mailbox::tests::Wakes;
 use crate::{Messages, Origin};
@@ -401,11 +401,62 @@ fn position_never_falls_while_members_are_silent() {
     publish(1);
     mailbox.fill(&topic(0), &hole, Fill { position: position(5, 0), ..Fill::default() });
     publish(2);
+    assert_eq!(take_positions(&mailbox), [position(5, 1), position(5, 2)]);
+}
+
+/// The numbers of the starts 0 and 1.
+fn two_starts(numbers: [u64; 2]) -> Position {
+    let mut position = Position::default();
+    (0..).zip(numbers).for_each(|(start, number)| position.set(origin(start).start(), number));
+    position
+}
+
+fn with_position(start: usize, numbers: [u64; 2]) -> Arc<Batch> {
+    let batch = batch(0, start, numbers[start], 10);
+    batch.set_position(two_starts(numbers));
+    Arc::new(batch)
+}
+
+fn take_positions(mailbox: &Mailbox) -> Vec<Position> {
     let mut positions = Vec::new();
     mailbox.take_entries(usize::MAX, &mut |entry| {
         if let MailboxEntry::Batch(batch) = entry {
             positions.extend(batch.position().cloned());
         }
     });
-    assert_eq!(positions, [position(5, 1), position(5, 2)]);
+    positions
+}
+
+/// The node has passed 5 of start 0, whose copy ends at 3.
+#[test]
+fn ceiling_lowers_positions_until_its_start_returns() {
+    let mailbox = Mailbox::new(1, SessionId([1; 16]), 10_000);
+    let join = Some(mailbox.begin_join(&topic(0), two_starts([1, 0])));
+    let hole = mailbox.begin_fill(&topic(0), two_starts([5, 0]), join).unwrap();
+    mailbox.fill(&topic(0), &hole, Fill { position: two_starts([3, 0]), ..Fill::default() });
+    mailbox.push_kept(&with_position(1, [5, 1]), NOW);
+    mailbox.push_kept(&with_position(0, [6, 1]), NOW);
+    assert_eq!(take_positions(&mailbox), [two_starts([3, 1])]);
+    let hole = mailbox.begin_fill(&topic(0), two_starts([6, 1]), None).unwrap();
+    assert_eq!(hole.after, Some(two_starts([3, 1])));
+}
+
+/// The read has found the value 2 of start 1. The value 1 of start 0 has arrived meanwhile.
+#[test]
+fn value_does_not_overtake_a_waiting_one() {
+    let mailbox = Mailbox::new(1, SessionId([1; 16]), 10_000);
+    let stamped = |start: usize, numbers: [u64; 2], stamp| {
+        let batch = batch(0, start, numbers[start], 10);
+        let batch = batch.with_stamped_history(origin(start).start(), Some(Stamp(stamp)));
+        batch.set_position(two_starts(numbers));
+        Arc::new(batch)
+    };
+    let join = Some(mailbox.begin_join(&topic(0), Position::default()));
+    let hole = mailbox.begin_fill(&topic(0), two_starts([0, 0]), join).unwrap();
+    mailbox.push_kept(&stamped(0, [1, 0], 1), NOW);
+    let (batches, position) = (vec![stamped(1, [0, 2], 2)], two_starts([0, 2]));
+    let fill = Fill { batches, beyond: position.clone(), position, ..Fill::default() };
+    mailbox.fill(&topic(0), &hole, fill);
+    mailbox.push_kept(&stamped(1, [1, 2], 2), NOW);
+    assert_eq!(take_positions(&mailbox), [two_starts([1, 1]), two_starts([1, 2])]);
 }
