@@ -13,6 +13,7 @@ use cluster_tests::rng::Rng;
 use hyper_util::rt::TokioIo;
 use tonic::transport::{Channel, Endpoint};
 use turmoil::Sim;
+use waxwing_node::NodeHandle;
 
 use crate::host::{self, Disks, DrainState, NodeObservation};
 use crate::network::SimulatedNetwork;
@@ -147,6 +148,11 @@ impl Cluster {
         self.end(node, DrainState::Requested, within)
     }
 
+    /// Lets a node begin its drain or leave, unless it has begun one.
+    pub(crate) fn request_end(&self, node: usize, how: DrainState) {
+        self.shared.drains.borrow_mut().entry(self.names[node].clone()).or_insert(how);
+    }
+
     /// Like `drain`, with a choice between a drain and a leave.
     pub(crate) fn end(
         &mut self,
@@ -155,7 +161,7 @@ impl Cluster {
         within: Duration,
     ) -> turmoil::Result {
         let name = self.names[node].clone();
-        self.shared.drains.borrow_mut().insert(name.clone(), how);
+        self.request_end(node, how);
         let has_ended =
             |it: &Self| it.shared.drains.borrow().get(&name) == Some(&DrainState::Ended);
         if !self.run_until(within, has_ended)? {
@@ -174,6 +180,28 @@ impl Cluster {
             self.sim.partition(a, b);
         } else {
             self.sim.repair(a, b);
+        }
+    }
+
+    /// Starts or ends a partition between a node and all others.
+    pub(crate) fn set_isolated(&self, node: usize, is_isolated: bool) {
+        let others = (0..self.addresses.len()).filter(|other| *other != node);
+        others.for_each(|other| self.set_partition(node, other, is_isolated));
+    }
+
+    /// Stops a node's tasks and holds its packets, or lets both continue. Its clock runs on.
+    pub(crate) fn set_frozen(&self, node: usize, is_frozen: bool) {
+        let freeze = Box::new(move |node: NodeHandle| node.supervisor().set_frozen(is_frozen));
+        let sent = self.shared.local_clients.borrow()[&self.names[node]].try_send(freeze);
+        assert!(sent.is_ok(), "only a running node can freeze");
+        let at = self.addresses[node];
+        let all = self.addresses.iter().copied().chain([self.sim.lookup(CLIENTS)]);
+        for other in all.filter(|other| *other != at) {
+            if is_frozen {
+                self.sim.hold(at, other);
+            } else {
+                self.sim.release(at, other);
+            }
         }
     }
 

@@ -2,12 +2,13 @@
 //! publish, delete, read and subscribe meanwhile, and `model` judges what they have seen.
 //!
 //! The next fault waits until the cluster has recovered. Seeds from `FIRST_SEED` on run these
-//! simulations.
+//! simulations. `scenario` runs explicit steps on the same cluster.
 
 mod clients;
 mod disk;
 mod model;
 mod plan;
+pub(crate) mod scenario;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +25,7 @@ use waxwing_base::injected_bugs::InjectedBug;
 
 use self::clients::Clients;
 use self::disk::SimulatedDisk;
-use self::model::{Event, Judge, ReadKind, TopicModel, Trouble, TroubleKind};
+use self::model::{CUT_OFF_AFTER, Event, Judge, ReadKind, TopicModel, Trouble, TroubleKind};
 use self::plan::{Fault, HistoryPlan, Kind, SMALL_LIMIT, VALUE_AGE};
 use crate::cluster::{CLIENTS, Cluster};
 use crate::host::{self, DrainState};
@@ -54,6 +55,7 @@ type ClientTask = Pin<Box<dyn Future<Output = ()>>>;
 struct Simulation {
     cluster: Cluster,
     clients: Rc<Clients>,
+    disks: Vec<Arc<SimulatedDisk>>,
     /// The host of the clients runs these tasks.
     tasks: Sender<ClientTask>,
     troubles: Vec<Trouble>,
@@ -85,7 +87,7 @@ pub(crate) fn finds(bug: InjectedBug) -> bool {
 }
 
 pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
-    let mut simulation = Simulation::build(seed)?;
+    let mut simulation = Simulation::build(HistoryPlan::of(seed), seed)?;
     let ended = simulation.execute();
     let mut verdict = simulation.verdict(seed);
     verdict.violations.extend(ended.err().map(|it| format!("at {}: {it}", verdict.simulated_ms)));
@@ -98,15 +100,17 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
 }
 
 impl Simulation {
-    fn build(seed: u64) -> anyhow::Result<Self> {
-        let (plan, mut rng) = (HistoryPlan::of(seed), Rng::new(!seed));
+    fn build(plan: HistoryPlan, seed: u64) -> anyhow::Result<Self> {
+        let (mut rng, mut disks) = (Rng::new(!seed), Vec::new());
         let mut cluster = Cluster::new(plan.nodes, plan.latency_max, &mut rng);
         cluster.shared.history_rules = Some(plan.rules());
         let small_mailboxes = plan.has_small_mailboxes;
         let settings = Plan { nodes: plan.nodes, small_mailboxes, ..Plan::default() };
         for node in 0..plan.nodes {
             if plan.has_disks {
-                cluster.shared.disk = Some(Arc::new(SimulatedDisk::new(rng.fork())));
+                let disk = Arc::new(SimulatedDisk::new(rng.fork()));
+                cluster.shared.disk = Some(disk.clone());
+                disks.push(disk);
             }
             let mut config = host::config(&settings, node, &cluster)?;
             config.node.zone = format!("zone-{}", node % plan.zones);
@@ -127,7 +131,8 @@ impl Simulation {
             Ok(())
         });
         let clients = Rc::new(Clients::new(plan, cluster.as_nodes(), cluster.recorder.clone()));
-        Ok(Self { cluster, clients, tasks, troubles: Vec::new(), faults: BTreeMap::new(), rng })
+        let (troubles, faults) = Default::default();
+        Ok(Self { cluster, clients, disks, tasks, troubles, faults, rng })
     }
 
     fn execute(&mut self) -> turmoil::Result {
@@ -178,7 +183,7 @@ impl Simulation {
         for topics in publishers.into_iter().filter(|it| !it.is_empty()) {
             self.spawn(clients.clone().run_publisher(topics, rng.fork()));
         }
-        let moderated = clients.topics(|it| matches!(it, Kind::Log | Kind::Keyed | Kind::Price));
+        let moderated = clients.topics(|it| matches!(it, Kind::Log | Kind::Price));
         if !moderated.is_empty() {
             self.spawn(clients.clone().run_moderator(moderated, rng.fork()));
         }
@@ -211,8 +216,8 @@ impl Simulation {
                     clients.read(topic, node, ReadKind::Final, "").await?;
                 }
                 match kind {
-                    Kind::Replayed => clients.receive(topic, node, ReadKind::Replay(0)).await,
-                    _ if kind.has_value() => clients.receive(topic, node, ReadKind::Value).await,
+                    Kind::Replayed => clients.replay(topic, node).await,
+                    _ if kind.has_value() => clients.watch(topic, node, Duration::ZERO).await,
                     _ => Some(()),
                 }
             };
@@ -229,8 +234,8 @@ impl Simulation {
             Fault::Drain => return self.restart(node, lasts),
             Fault::Idle => return self.cluster.run_for(lasts),
             Fault::Kill => (TroubleKind::Away, vec![node]),
-            Fault::Pause => (TroubleKind::Paused, vec![node]),
-            Fault::Isolate => (TroubleKind::Isolated, vec![node]),
+            Fault::Pause if lasts < CUT_OFF_AFTER => (TroubleKind::Paused, vec![node]),
+            Fault::Pause | Fault::Isolate => (TroubleKind::CutOff, vec![node]),
             Fault::OneWay | Fault::Cut => (TroubleKind::OneWay, vec![node, other]),
             Fault::PowerCut | Fault::DrainAll => (TroubleKind::Outage, all.clone()),
             Fault::PauseAndKill => (TroubleKind::Double, vec![node, other]),
@@ -241,9 +246,9 @@ impl Simulation {
         match fault {
             Fault::Pause => self.pause(node, |cluster| cluster.run_for(lasts))?,
             Fault::Isolate => {
-                others.iter().for_each(|it| self.cluster.set_partition(node, *it, true));
+                self.cluster.set_isolated(node, true);
                 self.cluster.run_for(lasts)?;
-                others.iter().for_each(|it| self.cluster.set_partition(node, *it, false));
+                self.cluster.set_isolated(node, false);
             }
             Fault::OneWay => {
                 self.cluster.set_one_way(node, other, true);
@@ -307,12 +312,9 @@ impl Simulation {
         node: usize,
         during: impl FnOnce(&mut Cluster) -> turmoil::Result,
     ) -> turmoil::Result {
-        let (at, cluster) = (self.cluster.addresses[node], &mut self.cluster);
-        let others = cluster.addresses.iter().copied().filter(|other| *other != at);
-        let others: Vec<_> = others.chain([cluster.sim.lookup(CLIENTS)]).collect();
-        others.iter().for_each(|other| cluster.sim.hold(at, *other));
-        during(cluster)?;
-        others.iter().for_each(|other| cluster.sim.release(at, *other));
+        self.cluster.set_frozen(node, true);
+        during(&mut self.cluster)?;
+        self.cluster.set_frozen(node, false);
         Ok(())
     }
 
@@ -351,9 +353,9 @@ impl Simulation {
     /// One result for each topic.
     fn judge<T>(&self, judge: impl Fn(Judge<'_>) -> T) -> Vec<T> {
         let (plan, troubles) = (&self.clients.plan, &self.troubles[..]);
-        let models = self.clients.models.borrow();
+        let (models, slow) = (self.clients.models.borrow(), &self.cluster.shared.slow.borrow()[..]);
         let topics = plan.topics.iter().zip(models.iter());
-        topics.map(|(topic, model)| judge(Judge { plan, topic, model, troubles })).collect()
+        topics.map(|(topic, model)| judge(Judge { plan, topic, model, troubles, slow })).collect()
     }
 
     /// Counts the confirmed messages that the last read lacks, and those that it has from before a

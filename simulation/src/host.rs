@@ -72,6 +72,8 @@ pub(crate) struct HostContext {
     pub(crate) observations: Rc<RefCell<BTreeMap<String, NodeObservation>>>,
     /// By name of the node.
     pub(crate) drains: Rc<RefCell<BTreeMap<String, DrainState>>>,
+    /// The milliseconds at which a node has listed a peer as slow.
+    pub(crate) slow: Rc<RefCell<Vec<u64>>>,
     /// Replaces the rules for history of each node that starts.
     pub(crate) history_rules: Option<HistoryRules>,
     /// The disk of the node that is added next.
@@ -88,6 +90,7 @@ impl HostContext {
             switchboard,
             observations: Rc::default(),
             drains: Rc::default(),
+            slow: Rc::default(),
             history_rules: None,
             disk: None,
             wants_problems: Rc::default(),
@@ -170,6 +173,7 @@ pub(crate) async fn run(
         switchboard,
         observations,
         drains,
+        slow,
         history_rules,
         disk,
         wants_problems,
@@ -190,6 +194,7 @@ pub(crate) async fn run(
     if let Some(rules) = history_rules {
         handle.router().history().set_rules(rules);
     }
+    tokio::task::spawn_local(note_slow_peers(handle.clone(), slow));
     let (sender, mut clients) = channel(LOCAL_CLIENTS_MAX);
     local_clients.borrow_mut().insert(name.clone(), sender);
     loop {
@@ -215,6 +220,15 @@ pub(crate) async fn run(
         if let Ok(Some(start)) = tokio::time::timeout(OBSERVE_EVERY, clients.recv()).await {
             start(handle.clone());
         }
+    }
+}
+
+/// Follows each change of the members, because a peer can be slow for only a moment.
+async fn note_slow_peers(node: NodeHandle, slow: Rc<RefCell<Vec<u64>>>) {
+    let mut members = node.membership().watch();
+    while members.wait_for(|all| all.live_peers().any(|it| it.network.is_slow)).await.is_ok() {
+        slow.borrow_mut().push(turmoil::sim_elapsed().unwrap_or_default().as_millis() as u64);
+        tokio::time::sleep(OBSERVE_EVERY).await;
     }
 }
 

@@ -2,6 +2,7 @@
 //! determines each run.
 //!
 //! - `simulation run SEED` runs one simulation and prints its verdict as a line of JSON.
+//! - `simulation scenario STEPS` runs explicit steps on topics with history.
 //! - `simulation sweep FROM COUNT` runs many simulations, each in its own process. It fails if a
 //!   guarantee is broken, or if a rare situation occurs in none of them.
 //! - `simulation find BUG` proves that the simulation detects an injected bug.
@@ -57,6 +58,14 @@ enum Arguments {
         /// Inject the bug with this name.
         #[arg(long, value_parser = parse_bug)]
         bug: Option<InjectedBug>,
+    },
+    /// Run explicit steps on topics with history, and fail at the first one that does not hold.
+    Scenario {
+        /// One step in each line. simulation/src/history/scenario.rs lists them.
+        steps: String,
+        /// Write the nodes' log to standard error.
+        #[arg(long)]
+        log: bool,
     },
     /// Run many simulations and print a table.
     Sweep {
@@ -119,11 +128,28 @@ fn parse_bug(name: &str) -> Result<InjectedBug, String> {
     known.ok_or_else(|| format!("unknown bug; use one of {}", names()))
 }
 
+/// Call this before the first node starts.
+fn prepare(seed: u64, log: bool) {
+    waxwing_base::injected_bugs::simulate();
+    let default_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        PANICS.fetch_add(1, Ordering::Relaxed);
+        default_hook(panic);
+    }));
+    if log {
+        // Another thread, because each new hash map changes the hash keys of its thread.
+        let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
+        let start =
+            std::thread::spawn(|| logger.with_env_filter("waxwing=debug,simulation=debug").init());
+        start.join().expect("the logger starts");
+    }
+    determinism::seed(seed);
+}
+
 #[expect(clippy::print_stdout, clippy::print_stderr, reason = "output of the program")]
 fn main() -> ExitCode {
     match Arguments::parse() {
         Arguments::Run { seed, log, history, bug } => {
-            waxwing_base::injected_bugs::simulate();
             let has_history = seed >= history::FIRST_SEED;
             let differs = || {
                 let differs = !has_history && Plan::of(seed).interest_differs;
@@ -131,20 +157,7 @@ fn main() -> ExitCode {
             };
             let bug = bug.or_else(differs);
             bug.into_iter().for_each(waxwing_base::injected_bugs::inject);
-            let default_hook = std::panic::take_hook();
-            std::panic::set_hook(Box::new(move |panic| {
-                PANICS.fetch_add(1, Ordering::Relaxed);
-                default_hook(panic);
-            }));
-            if log {
-                // Another thread, because each new hash map changes the hash keys of its thread.
-                let logger = tracing_subscriber::fmt().with_writer(std::io::stderr).without_time();
-                let start = std::thread::spawn(|| {
-                    logger.with_env_filter("waxwing=debug,simulation=debug").init()
-                });
-                start.join().expect("the logger starts");
-            }
-            determinism::seed(seed);
+            prepare(seed, log);
             let verdict = if seed >= rules::FIRST_SEED {
                 rules::run(seed)
             } else if seed >= operator::FIRST_SEED {
@@ -169,6 +182,11 @@ fn main() -> ExitCode {
             };
             println!("{}", serde_json::to_string(&verdict).expect("a verdict is valid JSON"));
             ExitCode::from(u8::from(!verdict.violations.is_empty()))
+        }
+        Arguments::Scenario { steps, log } => {
+            prepare(0, log);
+            let ended = history::scenario::run(&steps).inspect_err(|error| eprintln!("{error}"));
+            ExitCode::from(u8::from(ended.is_err() || PANICS.load(Ordering::Relaxed) > 0))
         }
         Arguments::Sweep { from, count, jobs, json } => match sweep::run(from, count, jobs) {
             Ok(report) => {

@@ -9,6 +9,7 @@ use cluster_tests::client::{Positions, reason_name};
 use cluster_tests::connector::Nodes;
 use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
+use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 use tonic::Streaming;
 use tonic::transport::Channel;
@@ -22,10 +23,10 @@ use waxwing_proto::v1::{
 use waxwing_runtime::log;
 
 use super::model::{Event, Loss, Message, Read, ReadKind, TopicModel};
-use super::plan::{HistoryPlan, Kind};
+use super::plan::{HistoryPlan, Kind, TopicPlan};
 
 /// Longer than a node waits for the others.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 const PUBLISHED_WITHIN: Duration = Duration::from_secs(4);
 /// A replay or a value has ended after this silence.
 const SILENCE: Duration = Duration::from_millis(600);
@@ -57,6 +58,23 @@ struct Subscriber {
 
 fn numbers(batch: &Batch) -> impl Iterator<Item = usize> {
     batch.messages.iter().filter_map(|it| str::from_utf8(&it.payload).ok()?.trim_end().parse().ok())
+}
+
+/// `None` if the subscription has ended.
+fn note_frame(frame: ServerFrame, read: &mut Read) -> Option<()> {
+    for event in frame.events {
+        match event.kind? {
+            EventKind::Reply(reply) => {
+                let result = reply.topics.first().filter(|it| it.error.is_none())?;
+                read.loss = (result.recovered == Some(false)).then(|| result.reason.clone());
+            }
+            EventKind::Batch(batch) => read.messages.extend(numbers(&batch)),
+            EventKind::Gap(gap) => read.loss = Some(reason_name(gap.reason()).to_owned()),
+            EventKind::Mark(_) => {}
+            _ => return None,
+        }
+    }
+    Some(())
 }
 
 impl Clients {
@@ -91,7 +109,7 @@ impl Clients {
     }
 
     /// `None` after an error or the time limit. The next call then opens another connection.
-    async fn call<T: std::fmt::Debug>(
+    pub(super) async fn call<T: std::fmt::Debug>(
         &self,
         node: usize,
         within: Duration,
@@ -117,7 +135,7 @@ impl Clients {
     pub(super) async fn publish(&self, topic: usize, node: usize, rng: &mut Rng) {
         let number = self.model(topic).messages.len();
         self.model(topic).messages.push(Message { begun: self.now(), ..Message::default() });
-        if self.plan.topics[topic].kind != Kind::Keyed {
+        if !self.plan.topics[topic].has_keys {
             return self.attempt(topic, number, node).await;
         }
         while self.model(topic).messages[number].confirmed.is_none() && self.is_changing.get() {
@@ -130,7 +148,8 @@ impl Clients {
             }
             sleep(rng.ms(0..300)).await;
         }
-        let earlier = number.saturating_sub(rng.below(4));
+        let back = if rng.one_in(3) { 30 } else { 4 };
+        let earlier = number.saturating_sub(rng.below(back));
         if rng.one_in(2) && self.model(topic).messages[earlier].confirmed.is_some() {
             self.attempt(topic, earlier, node).await;
         }
@@ -138,12 +157,13 @@ impl Clients {
 
     async fn attempt(&self, topic: usize, number: usize, node: usize) {
         let plan = &self.plan.topics[topic];
-        self.model(topic).messages[number].nodes.push(node);
+        let attempt = self.model(topic).messages[number].attempts.len();
+        self.model(topic).messages[number].attempts.push((node, self.now()..=u64::MAX));
         let was_confirmed = self.model(topic).messages[number].confirmed.is_some();
         let request = PublishRequest {
             topic: plan.name.clone(),
             text: number.to_string() + &" ".repeat(plan.bytes),
-            once: if plan.kind == Kind::Keyed { number.to_string() } else { String::new() },
+            once: if plan.has_keys { number.to_string() } else { String::new() },
             confirm: Confirm::Cluster.into(),
             ..PublishRequest::default()
         };
@@ -151,11 +171,13 @@ impl Clients {
         let (Some(answer), message) = (answer, &mut self.model(topic).messages[number]) else {
             return;
         };
+        let (_, time) = &mut message.attempts[attempt];
+        *time = *time.start()..=self.now();
         message.is_published_again |= was_confirmed && !answer.repeated;
         let is_copied = answer.copies == 2 || self.plan.nodes == 1;
         if message.confirmed.is_none() && if plan.is_stored { answer.stored } else { is_copied } {
             message.is_copied = is_copied;
-            message.is_ordered = is_copied && answer.unknown == 0 && message.nodes.len() == 1;
+            message.is_ordered = is_copied && answer.unknown == 0 && message.attempts.len() == 1;
             message.confirmed = Some((self.now(), answer.id));
         }
     }
@@ -188,10 +210,11 @@ impl Clients {
     pub(super) async fn run_moderator(self: Rc<Self>, topics: Vec<usize>, rng: Rng) {
         let delete = async |rng: &mut Rng| {
             let topic = *rng.pick(&topics);
-            let (kind, count) = (self.plan.topics[topic].kind, self.model(topic).messages.len());
+            let TopicPlan { kind, has_keys, .. } = self.plan.topics[topic];
+            let count = self.model(topic).messages.len();
             let recent = if kind == Kind::Price { 1 } else { 6 };
             let number = count.checked_sub(1 + rng.below(recent));
-            if kind == Kind::Log && rng.one_in(6) {
+            if kind == Kind::Log && !has_keys && rng.one_in(6) {
                 self.delete(topic, None, rng).await;
             } else if number.is_some_and(|it| self.model(topic).messages[it].confirmed.is_some()) {
                 self.delete(topic, number, rng).await;
@@ -210,7 +233,7 @@ impl Clients {
             Some(number) => change(&mut self.model(topic).messages[number]),
             None => self.model(topic).messages.iter_mut().for_each(change),
         };
-        let mut is_key_known = plan.kind != Kind::Keyed;
+        let mut is_key_known = !plan.has_keys;
         while self.is_changing.get() {
             let (node, request) = (rng.below(self.plan.nodes), request.clone());
             each(&|it| it.may_be_deleted = true);
@@ -218,7 +241,7 @@ impl Clients {
                 self.call(node, ANSWERED_WITHIN, async |it| it.delete_history(request).await).await;
             log::debug!(topic = plan.name, number, "the answer to a deletion has arrived");
             each(&|it| it.may_be_deleted = true);
-            // Only a node with the message can find its repeats.
+            // docs/guarantees.md: "If a deletion finds no message, its repeats stay."
             is_key_known |= answer.as_ref().is_some_and(|it| it.messages > 0);
             if answer.is_some_and(|it| it.missing.is_empty()) {
                 let is_covered =
@@ -234,7 +257,8 @@ impl Clients {
         while self.is_changing.get() {
             let (topic, node) = (rng.below(self.plan.topics.len()), rng.below(self.plan.nodes));
             if self.plan.topics[topic].kind.has_value() {
-                self.receive(topic, node, ReadKind::Value).await;
+                let (clients, stays) = (self.clone(), rng.ms(0..6_000));
+                spawn_local(async move { clients.watch(topic, node, stays).await });
             } else {
                 self.read(topic, node, ReadKind::All, rng.pick::<&str>(&["", "1h", "1000"])).await;
             }
@@ -262,7 +286,7 @@ impl Clients {
         Some(())
     }
 
-    async fn subscribe(
+    pub(super) async fn subscribe(
         &self,
         node: usize,
         request: SubscribeRequest,
@@ -270,39 +294,58 @@ impl Clients {
         self.call(node, ANSWERED_WITHIN, async |it| it.subscribe(request).await).await
     }
 
-    /// Like `read`, for what a new subscriber receives first.
-    pub(super) async fn receive(&self, topic: usize, node: usize, kind: ReadKind) -> Option<()> {
-        let (name, begun) = (self.plan.topics[topic].name.clone(), self.now());
-        let since = (kind != ReadKind::Value).then(|| (name.clone(), "1h".to_owned()));
-        let since = since.into_iter().collect();
+    /// Like `read`, through a subscription.
+    pub(super) async fn replay(&self, topic: usize, node: usize) -> Option<()> {
+        let (mut read, mut stream) = self.join(topic, node, Some("1h")).await?;
+        let mut arrivals = BTreeSet::from([self.now()]);
+        while let Ok(frame) = timeout(SILENCE, stream.message()).await {
+            arrivals.insert(self.now());
+            note_frame(frame.ok()??, &mut read)?;
+        }
+        read.kind = ReadKind::Replay(arrivals.len());
+        self.note_read(topic, read);
+        Some(())
+    }
+
+    /// Notes the value that a new subscriber receives, and then all its values for some time.
+    pub(super) async fn watch(&self, topic: usize, node: usize, stays: Duration) -> Option<()> {
+        let (mut read, mut stream) = self.join(topic, node, None).await?;
+        while read.messages.is_empty()
+            && let Ok(frame) = timeout(SILENCE, stream.message()).await
+        {
+            note_frame(frame.ok()??, &mut read)?;
+        }
+        self.note_read(topic, read.clone());
+        let following = async {
+            while let Ok(Some(frame)) = stream.message().await
+                && note_frame(frame, &mut read).is_some()
+            {}
+        };
+        let _ = timeout(stays, following).await;
+        self.note_read(topic, Read { kind: ReadKind::Values, ..read });
+        Some(())
+    }
+
+    /// Subscribes to one topic, and reads the first frame.
+    async fn join(
+        &self,
+        topic: usize,
+        node: usize,
+        since: Option<&str>,
+    ) -> Option<(Read, Streaming<ServerFrame>)> {
+        let (name, time) = (self.plan.topics[topic].name.clone(), self.now()..=u64::MAX);
+        let since = since.map(|since| (name.clone(), since.to_owned())).into_iter().collect();
         let request = SubscribeRequest { topics: vec![name], since, patterns: Vec::new() };
         let mut stream = self.subscribe(node, request).await?;
-        let (mut messages, mut loss, mut arrivals) = (Vec::new(), None, BTreeSet::new());
-        let mut frame = timeout(ANSWERED_WITHIN, stream.message()).await.ok()?;
-        loop {
-            arrivals.insert(self.now());
-            for event in frame.ok()??.events {
-                match event.kind? {
-                    EventKind::Reply(reply) => {
-                        let result = reply.topics.first().filter(|it| it.error.is_none())?;
-                        loss = (result.recovered == Some(false)).then(|| result.reason.clone());
-                    }
-                    EventKind::Batch(batch) => messages.extend(numbers(&batch)),
-                    EventKind::Gap(gap) => loss = Some(reason_name(gap.reason()).to_owned()),
-                    EventKind::Mark(_) => {}
-                    _ => return None,
-                }
-            }
-            if kind == ReadKind::Value && !messages.is_empty() {
-                break;
-            }
-            let Ok(next) = timeout(SILENCE, stream.message()).await else { break };
-            frame = next;
-        }
-        let kind = if kind == ReadKind::Value { kind } else { ReadKind::Replay(arrivals.len()) };
-        let time = begun..=self.now();
-        self.model(topic).reads.push(Read { kind, node, time, messages, loss });
-        Some(())
+        let mut read = Read { kind: ReadKind::Value, node, time, messages: Vec::new(), loss: None };
+        note_frame(timeout(ANSWERED_WITHIN, stream.message()).await.ok()?.ok()??, &mut read)?;
+        Some((read, stream))
+    }
+
+    fn note_read(&self, topic: usize, read: Read) {
+        log::debug!(at = self.now(), topic = self.plan.topics[topic].name, ?read);
+        let time = *read.time.start()..=self.now();
+        self.model(topic).reads.push(Read { time, ..read });
     }
 
     /// Receives these topics. It often leaves, and returns to any node with its positions.

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use cluster_tests::rng::Rng;
@@ -18,11 +19,13 @@ const WRITE_MS: Range<usize> = 5..200;
 pub(super) struct SimulatedDisk {
     rows: Mutex<BTreeMap<Key, Vec<u8>>>,
     rng: Mutex<Rng>,
+    /// Writes wait while this is set.
+    pub(super) is_stalled: AtomicBool,
 }
 
 impl SimulatedDisk {
     pub(super) fn new(rng: Rng) -> Self {
-        Self { rows: Mutex::default(), rng: Mutex::new(rng) }
+        Self { rows: Mutex::default(), rng: Mutex::new(rng), is_stalled: AtomicBool::new(false) }
     }
 
     async fn apply(&self, changes: &Changes) {
@@ -49,6 +52,9 @@ impl Store for SimulatedDisk {
     async fn write(&self, changes: Arc<Changes>) -> Result<(), String> {
         let takes = self.rng.lock().await.ms(WRITE_MS);
         sleep(takes * 3 / 4).await;
+        while self.is_stalled.load(Ordering::Relaxed) {
+            sleep(takes).await;
+        }
         self.apply(&changes).await;
         // A kill in this time leaves a write that is applied but not answered.
         sleep(takes / 4).await;

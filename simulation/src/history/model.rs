@@ -2,17 +2,19 @@
 //!
 //! The model knows publishes, answers, deletions, and when nodes had troubles. It knows no starts,
 //! logs or positions. A message is its index in `TopicModel::messages`, and times are milliseconds.
+//!
+//! Invariant: each exception quotes the sentence of `docs/guarantees.md` from which it follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use super::plan::{HistoryPlan, Kind, SHORT, SMALL_LIMIT, TopicPlan};
 
-/// A subscriber waits 8 s for a silent node, and its node then reads for 30 s.
-const AFTER_SILENCE_MS: u64 = 40_000;
-/// The clock of a paused node runs on. After this time it takes the others for down, as in a
-/// partition.
-const DOWN_AFTER_MS: u64 = 3_500;
+/// "A node that is frozen for 3 seconds or more is cut off in the same way."
+pub(super) const CUT_OFF_AFTER: Duration = Duration::from_secs(3);
+/// A report reaches its client within this time after the last note of a slow peer.
+const REPORTED_WITHIN_MS: u64 = 200;
 /// A page of a replay has about ten messages if the mailbox is small.
 const MESSAGES_PER_EXCHANGE_MIN: usize = 3;
 
@@ -20,8 +22,10 @@ const MESSAGES_PER_EXCHANGE_MIN: usize = 3;
 pub(super) enum TroubleKind {
     /// One node is killed or drained.
     Away,
+    /// One node is frozen for less than `CUT_OFF_AFTER`.
     Paused,
-    Isolated,
+    /// One node reaches no other one.
+    CutOff,
     /// Some nodes reach each other only in one direction.
     OneWay,
     /// All nodes stop, and start together.
@@ -41,12 +45,14 @@ pub(super) struct Trouble {
 #[derive(Debug, Default)]
 pub(super) struct Message {
     pub(super) begun: u64,
-    /// The node of each attempt.
-    pub(super) nodes: Vec<usize>,
+    /// The node of each attempt, and the time until its answer.
+    pub(super) attempts: Vec<(usize, RangeInclusive<u64>)>,
     /// When an answer first promised that the message survives, and the id in that answer.
     pub(super) confirmed: Option<(u64, String)>,
     pub(super) is_copied: bool,
-    /// The only attempt had two copies, and no `unknown`.
+    /// The first attempt had two copies, and no `unknown`. "A publish without such an answer has no
+    /// place in this order, even if you repeat it." A message without a copy can arrive "after
+    /// later messages".
     pub(super) is_ordered: bool,
     /// An attempt after the confirmation was not answered as `repeated`.
     pub(super) is_published_again: bool,
@@ -78,11 +84,13 @@ pub(super) enum ReadKind {
     Final,
     /// What a new subscriber receives from a topic with `latest`.
     Value,
+    /// All that such a subscriber receives until it leaves.
+    Values,
     /// All messages through a subscription, in so many exchanges.
     Replay(usize),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Read {
     pub(super) kind: ReadKind,
     pub(super) node: usize,
@@ -105,11 +113,21 @@ pub(super) struct Judge<'a> {
     pub(super) topic: &'a TopicPlan,
     pub(super) model: &'a TopicModel,
     pub(super) troubles: &'a [Trouble],
+    /// When a node has listed a peer as slow.
+    pub(super) slow: &'a [u64],
 }
 
 impl Message {
     fn is_confirmed_at(&self, time: u64) -> bool {
         self.confirmed.as_ref().is_some_and(|(at, _)| *at < time)
+    }
+}
+
+impl Trouble {
+    /// Whether some running nodes don't reach this one.
+    fn cuts_off(&self, node: usize) -> bool {
+        self.kind == TroubleKind::OneWay
+            || self.kind == TroubleKind::CutOff && self.nodes.contains(&node)
     }
 }
 
@@ -125,7 +143,7 @@ impl Judge<'_> {
             let (error, Read { kind, node, time, .. }) = (self.check_read(read).err()?, read);
             Some(format!("{name}, {kind:?} from n{node} at {time:?}: {error}"))
         });
-        // Other nodes may lack a key, and readers then drop the repeat.
+        // "A node may not know a key that another one has seen."
         let has_all_keys = self.topic.is_stored && self.plan.nodes == 1;
         let again = self.model.messages.iter().position(|it| has_all_keys && it.is_published_again);
         let again = again.map(|it| format!("{name}: forgot the key of {}", self.describe(it)));
@@ -137,8 +155,8 @@ impl Judge<'_> {
     }
 
     fn describe(&self, number: usize) -> String {
-        let Message { begun, nodes, confirmed, .. } = &self.model.messages[number];
-        format!("{number} (begun at {begun} on {nodes:?}, confirmed: {confirmed:?})")
+        let Message { attempts, confirmed, .. } = &self.model.messages[number];
+        format!("{number} (attempts: {attempts:?}, confirmed: {confirmed:?})")
     }
 
     fn during(&self, time: RangeInclusive<u64>) -> impl Iterator<Item = &Trouble> {
@@ -151,40 +169,65 @@ impl Judge<'_> {
         self.during(time).any(|it| it.kind == kind)
     }
 
+    fn has_partition(&self, time: RangeInclusive<u64>) -> bool {
+        self.has(TroubleKind::CutOff, time.clone()) || self.has(TroubleKind::OneWay, time)
+    }
+
     /// Whether all clients must see the first message before the second one.
     fn precedes(&self, first: usize, second: usize) -> bool {
         let [first, second] = [first, second].map(|it| &self.model.messages[it]);
-        let hides_first = |it: &Trouble| match it.kind {
-            TroubleKind::Away | TroubleKind::Outage => false,
-            TroubleKind::OneWay => true,
-            TroubleKind::Paused | TroubleKind::Isolated | TroubleKind::Double => {
-                first.nodes.iter().chain(&second.nodes).any(|node| it.nodes.contains(node))
-            }
+        let nodes = || first.attempts.iter().chain(&second.attempts).map(|(node, _)| *node);
+        // "Messages of different sides have no order."
+        let is_apart = |time: u64| {
+            self.during(time..=time).any(|trouble| nodes().any(|node| trouble.cuts_off(node)))
         };
         first.is_ordered
             && first.is_confirmed_at(second.begun)
-            && !self
-                .during(first.begun..=first.begun)
-                .chain(self.during(second.begun..=second.begun))
-                .any(hides_first)
+            && !is_apart(first.begun)
+            && !is_apart(second.begun)
+    }
+
+    /// Whether a client may receive a second batch of the message at this time.
+    fn may_repeat(&self, number: usize, at: u64) -> bool {
+        let Message { begun, attempts, may_be_deleted, deleted, .. } = &self.model.messages[number];
+        // "A repeat is a new message only if no reachable node knows its key, or if none has the
+        // first message."
+        let is_leaving = *may_be_deleted && deleted.is_none_or(|deleted| deleted > at);
+        attempts.len() > 1 && (is_leaving || self.has_partition(*begun..=at))
+    }
+
+    /// Whether a later attempt may have become the latest value by this time.
+    fn may_replace_value(&self, number: usize, at: u64) -> bool {
+        let Message { begun, attempts, .. } = &self.model.messages[number];
+        // "A repeat is a new message only if no reachable node knows its key."
+        let is_key_unknown = |time: RangeInclusive<u64>| {
+            let troubles = || self.during(*begun..=*time.end());
+            let has_forgotten = |node| troubles().any(|it| it.nodes.contains(&node));
+            let is_stored = self.topic.is_stored && self.during(time.clone()).next().is_none();
+            self.has_partition(time.clone())
+                || !is_stored && (0..self.plan.nodes).all(has_forgotten)
+        };
+        let mut times = attempts.iter().skip(1).map(|(_, it)| *it.start()..=at.min(*it.end()));
+        times.any(|time| !time.is_empty() && is_key_unknown(time))
     }
 
     fn check_reason(&self, Loss { reason, since, time }: &Loss) -> Result<(), String> {
-        use TroubleKind::{Away, Double, Isolated, OneWay, Outage, Paused};
+        use TroubleKind::{Away, CutOff, Double, Outage, Paused};
         let (from, at) = (*time.start(), *time.end());
-        let recently = || from.saturating_sub(AFTER_SILENCE_MS)..=at;
-        let is_silent = [Paused, Isolated, OneWay, Double].iter().any(|it| self.has(*it, recently()))
-                || self.has(Outage, time.clone())
-                // A lone node can't tell a kill from a cut, behind which the other one stores.
-                || self.plan.nodes == 2 && self.topic.is_stored && self.has(Away, time.clone());
+        // "A client can receive `recovered: false` or a gap while a node is cut off, frozen or
+        // slow, or while two are down."
+        let is_silent = self.has_partition(time.clone())
+            || self.slow.iter().any(|slow| *slow <= at && from <= slow + REPORTED_WITHIN_MS)
+            || [Paused, Double, Outage].iter().any(|it| self.has(*it, time.clone()));
         // Stored messages return with their nodes, but a position from that time has passed them.
         let away = if self.topic.is_stored && *since == 0 { from..=at } else { *since..=at };
         let is_gone = self.has(Double, away.clone())
             || self.has(Outage, if self.topic.is_stored { time.clone() } else { away.clone() })
-            // A full node has dropped its spare copy.
-            || self.plan.has_small_limit && [Away, Paused, Isolated].iter().any(|it| self.has(*it, away.clone()));
+            // "If `limits.history` is full, this can also happen while one node is down."
+            || self.plan.has_small_limit
+                && [Away, Paused, CutOff].iter().any(|it| self.has(*it, away.clone()));
         let is_true = match &reason[..] {
-            "evicted" => self.topic.may_evict || *since > 0 && self.has(Double, away),
+            "evicted" => self.topic.may_evict,
             "SLOW_SUBSCRIBER" => self.topic.may_evict && self.plan.has_small_mailboxes,
             "no_answer" => is_silent || is_gone,
             "LINK" => is_silent || self.topic.may_evict,
@@ -213,26 +256,12 @@ impl Judge<'_> {
                 Event::Loss(loss) => {
                     self.check_reason(loss)?;
                     since = *at;
-                    // The loss may include the keys. A new position omits a start that is late.
+                    // "After such a report, a client can receive earlier messages again."
                     let is_late = matches!(&loss.reason[..], "unknown_start" | "MEMBER_LOST");
-                    received.retain(|it| !is_late && self.model.messages[*it].nodes.len() == 1);
+                    received.retain(|it| !is_late && self.model.messages[*it].attempts.len() == 1);
                 }
                 Event::Message(number) if !received.insert(*number) => {
-                    // Not all nodes know a key during its deletion, or during a partition.
-                    let Message { begun, nodes, may_be_deleted, deleted, is_copied, .. } =
-                        &self.model.messages[*number];
-                    let is_leaving = *may_be_deleted && deleted.is_none_or(|deleted| deleted > *at);
-                    let is_cut = |it: &Trouble| match it.kind {
-                        TroubleKind::Paused => {
-                            let is_apart =
-                                it.time.contains(at) || self.has(TroubleKind::Double, *at..=*at);
-                            is_apart && it.time.start() + DOWN_AFTER_MS < *at.min(it.time.end())
-                        }
-                        // The first node was alone, and was killed before the other one returned.
-                        TroubleKind::Double => !is_copied && it.time.contains(begun),
-                        kind => matches!(kind, TroubleKind::Isolated | TroubleKind::OneWay),
-                    };
-                    if nodes.len() == 1 || !(is_leaving || self.during(*begun..=*at).any(is_cut)) {
+                    if !self.may_repeat(*number, *at) {
                         return Err(format!("repeat of {} at {at}", self.describe(*number)));
                     }
                 }
@@ -271,12 +300,22 @@ impl Judge<'_> {
                 return Err(format!("deleted message {}", self.describe(*number)));
             }
             for later in &messages[index + 1..] {
-                // Without its first batch, a message has the place of its repeat.
-                let has_place = loss.is_none() && !self.model.messages[*later].may_be_deleted;
-                if later == number || has_place && self.precedes(*later, *number) {
-                    return Err(format!("{number} is in front of {}", self.describe(*later)));
+                let Message { attempts, may_be_deleted, .. } = &self.model.messages[*later];
+                // "A repeat is a new message only [...] if none has the first message."
+                let is_new = attempts.len() > 1 && (loss.is_some() || *may_be_deleted)
+                    || self.topic.kind.has_value() && self.may_replace_value(*later, *time.end());
+                let is_repeat = later == number
+                    && !(*kind == ReadKind::Values
+                        && (is_new || self.may_repeat(*later, *time.end())));
+                if is_repeat || !is_new && self.precedes(*later, *number) {
+                    let [number, later] = [*number, *later].map(|it| self.describe(it));
+                    return Err(format!("{number} is in front of {later}"));
                 }
             }
+        }
+        if *kind == ReadKind::Values {
+            // The rule keeps one value, so each subscriber that falls behind can receive a gap.
+            return Ok(());
         }
         if let Some(reason) = loss {
             return self.check_reason(&Loss {
@@ -285,12 +324,11 @@ impl Judge<'_> {
                 time: time.clone(),
             });
         }
-        // A node can't know what the other side of a partition confirms.
+        // "Each side knows only its own messages [...] until the partition ends." "A message
+        // without a copy is missing while its node is away."
         let troubles = || self.during(time.clone());
         let is_known = |it: &Message| {
-            let is_cut =
-                |it: &&Trouble| it.kind != TroubleKind::Away && it.nodes.contains(&read.node);
-            let cut = troubles().filter(is_cut).map(|it| *it.time.start());
+            let cut = troubles().filter(|it| it.cuts_off(read.node)).map(|it| *it.time.start());
             it.is_confirmed_at(cut.fold(*time.start(), u64::min))
                 && (it.is_copied || troubles().next().is_none())
         };
@@ -302,8 +340,7 @@ impl Judge<'_> {
             _ => usize::MAX,
         };
         match kind {
-            ReadKind::Value if messages.is_empty() && self.has_value_on_its_way(time) => Ok(()),
-            ReadKind::Value => self.check_value(messages.first().copied(), &known),
+            ReadKind::Value => self.check_value(messages.first().copied(), &known, *time.end()),
             ReadKind::Final if messages.len() > most => Err(format!("{} messages", messages.len())),
             ReadKind::Replay(exchanges)
                 if *exchanges > 3 + messages.len() / MESSAGES_PER_EXCHANGE_MIN =>
@@ -315,24 +352,14 @@ impl Judge<'_> {
         }
     }
 
-    /// A newer value hides the one before it, and may arrive after the client's patience.
-    fn has_value_on_its_way(&self, time: &RangeInclusive<u64>) -> bool {
-        let has_newer = |from: u64| {
-            self.model.messages.iter().any(|it| (from..=*time.end()).contains(&it.begun))
-        };
-        self.during(time.clone()).any(|it| match it.kind {
-            TroubleKind::OneWay => true,
-            TroubleKind::Double => has_newer(*it.time.start()),
-            _ => false,
-        })
-    }
-
-    fn check_value(&self, value: Option<usize>, known: &[usize]) -> Result<(), String> {
+    fn check_value(&self, value: Option<usize>, known: &[usize], at: u64) -> Result<(), String> {
         let all = &self.model.messages;
+        let is_older =
+            |it: usize, newer| self.precedes(it, newer) && !self.may_replace_value(it, at);
         let replaces = |newer: &&usize| match value {
-            Some(value) => self.precedes(value, **newer),
-            // Any deleted message that is not certainly older hides it.
-            None => (0..all.len()).all(|it| !all[it].may_be_deleted || self.precedes(it, **newer)),
+            Some(value) => is_older(value, **newer),
+            // "After the deletion of the newest message, there is no value."
+            None => (0..all.len()).all(|it| !all[it].may_be_deleted || is_older(it, **newer)),
         };
         let newer = known.iter().find(replaces).map(|it| self.describe(*it));
         newer.map_or(Ok(()), |newer| Err(format!("the value is {value:?}, and not {newer}")))

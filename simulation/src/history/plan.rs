@@ -19,8 +19,6 @@ pub(super) const VALUE_AGE: Duration = Duration::from_secs(10);
 pub(super) enum Kind {
     /// The rule keeps all messages.
     Log,
-    /// Like `Log`. Publishers send keys, and repeat their publishes.
-    Keyed,
     /// Like `Log`, without `store`.
     Unstored,
     Short,
@@ -39,6 +37,8 @@ pub(super) struct TopicPlan {
     pub(super) name: String,
     pub(super) kind: Kind,
     pub(super) is_stored: bool,
+    /// Publishers send keys, and repeat their publishes.
+    pub(super) has_keys: bool,
     pub(super) bytes: usize,
     /// Whether a limit can evict a message that a client needs.
     pub(super) may_evict: bool,
@@ -49,7 +49,7 @@ pub(super) enum Fault {
     Kill,
     Drain,
     RollingRestart,
-    /// Nothing reaches a node and nothing leaves it. Then everything arrives.
+    /// A node's tasks stop, nothing reaches it and nothing leaves it. Then everything arrives.
     Pause,
     /// A node reaches only its clients.
     Isolate,
@@ -159,18 +159,25 @@ impl HistoryPlan {
         plan
     }
 
+    /// A plan without faults, whose packets all take the same time.
+    pub(super) fn of_scenario(nodes: usize, has_disks: bool) -> Self {
+        let latency_max = Duration::from_millis(1);
+        let mut plan = Self { nodes, zones: 1, latency_max, has_disks, ..Self::default() };
+        plan.add_topics(0, true);
+        plan
+    }
+
     fn add_topics(&mut self, values: usize, is_busy: bool) {
         let has_large_values = self.has_small_limit && !is_busy;
         let busy = usize::from(is_busy);
-        for (kind, count) in [
-            (Kind::Log, 3 * busy),
-            (Kind::Keyed, 2 * busy),
-            (Kind::Unstored, 2 * busy),
-            (Kind::Short, busy),
-            (Kind::Bulk, usize::from(is_busy && self.has_small_limit)),
-            (Kind::Replayed, usize::from(is_busy && self.has_small_mailboxes)),
-            (Kind::Price, usize::from(!has_large_values)),
-            (Kind::Device, values),
+        for (kind, count, with_keys) in [
+            (Kind::Log, 5 * busy, 2),
+            (Kind::Unstored, 2 * busy, 0),
+            (Kind::Short, busy, 0),
+            (Kind::Bulk, usize::from(is_busy && self.has_small_limit), 0),
+            (Kind::Replayed, usize::from(is_busy && self.has_small_mailboxes), 0),
+            (Kind::Price, 2 * usize::from(!has_large_values), 1),
+            (Kind::Device, values, 0),
         ] {
             let is_large = kind == Kind::Bulk || has_large_values;
             let bytes = if is_large { LARGE_BYTES } else { 8 };
@@ -178,6 +185,7 @@ impl HistoryPlan {
                 name: format!("{kind:?}:{number}").to_lowercase(),
                 kind,
                 is_stored: self.has_disks && kind != Kind::Unstored,
+                has_keys: number + with_keys >= count,
                 bytes,
                 may_evict: matches!(kind, Kind::Short | Kind::Bulk)
                     || count * bytes > 2 * SMALL_LIMIT,

@@ -14,7 +14,10 @@ fn regression_seeds_break_no_guarantee() {
     }
 }
 
-/// Defines a test for each injected bug, with the name of the bug.
+/// Number of seeds that a search tries. A change of the code changes the run of each seed.
+const SEARCHED: &str = "120";
+
+/// Defines a test for each injected bug, with the name of the bug and the first seed of its search.
 macro_rules! seeds_that_find {
     ($($bug:ident: $seed:literal,)*) => {
         mod injected_bug_is_found {
@@ -32,9 +35,9 @@ fn expect_found(bug: &str, seed: u64) {
     if !are_seeds_exact(bug) {
         return;
     }
-    let output = Command::new(&*PROGRAM).args(["find", bug, &seed.to_string(), "1"]).output();
+    let output = Command::new(&*PROGRAM).args(["find", bug, &seed.to_string(), SEARCHED]).output();
     let output = output.expect("the simulation runs");
-    assert!(output.status.success(), "search another seed: cargo xtask sim find {bug}\n{output:?}");
+    assert!(output.status.success(), "no simulation finds {bug}: {output:?}");
 }
 
 // Seed 3 is one of the fastest simulations.

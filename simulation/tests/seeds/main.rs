@@ -3,6 +3,7 @@
 //! A simulation keeps one core busy for some seconds, so each seed has a test of its own.
 
 mod long_simulations;
+mod scenarios;
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,0 +1,283 @@
+//! Runs explicit steps on topics with history. Unlike a seed, they mean the same in each commit.
+//!
+//! Each line has one step. The first one is `nodes 3`, or `nodes 3 with disks` for stored topics.
+//! Nodes are `n0`, `n1` and so on, and each one's keeper is the next. The rule of `log:0` keeps all
+//! messages, and `price:0` has `latest`.
+//!
+//! | Step | Meaning |
+//! | --- | --- |
+//! | `publish NODE TOPIC TEXT [KEY]` | The message must be confirmed, or be a repeat. |
+//! | `send NODE TOPIC TEXT [KEY]` | Publishes without waiting. |
+//! | `delete NODE TOPIC TEXT` | Repeats the deletion until no node is missing. |
+//! | `join CLIENT NODE TOPIC` | Sends the client's position if it has one, and awaits the reply. |
+//! | `leave CLIENT` | The client keeps its position. |
+//! | `expect CLIENT EVENT...` | Waits until the client has exactly these texts and `!REASON`s. |
+//! | `has CLIENT EVENT...` | The same, without waiting. |
+//! | `read NODE TOPIC EVENT...` | The history must have exactly these. |
+//! | `hold NODE NODE`, `release NODE NODE` | Packets between two nodes wait. |
+//! | `mute NODE NODE`, `unmute NODE NODE` | Packets from one node to the other are lost. |
+//! | `cut NODE`, `heal NODE` | The node reaches only its clients. |
+//! | `freeze NODE`, `thaw NODE` | The node's process stops. |
+//! | `stall NODE` | The node's disk writes nothing until the next start. |
+//! | `kill NODE`, `drain NODE`, `start NODE` | The process ends or begins. |
+//! | `signal NODE` | The node begins to drain. |
+//! | `recover NODES` | Waits until so many nodes are connected, and have their copies. |
+//! | `wait MILLISECONDS` | Lets simulated time pass. |
+//!
+//! A step for one node also accepts several.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use cluster_tests::client::{Positions, reason_name};
+use futures_util::FutureExt as _;
+use futures_util::future::RemoteHandle;
+use tokio::time::sleep;
+use waxwing_proto::v1::event::Kind as EventKind;
+use waxwing_proto::v1::{
+    Batch, Confirm, DeleteHistoryRequest, HistoryRequest, PublishRequest, SubscribeRequest,
+};
+
+use super::clients::{ANSWERED_WITHIN, Clients};
+use super::plan::HistoryPlan;
+use super::{CHECK_INTERVAL, DONE_WITHIN, Simulation};
+use crate::host::DrainState;
+
+/// After an `expect`, nothing more may arrive for this time.
+const QUIET: Duration = Duration::from_secs(5);
+/// Long enough for the packets of a step to arrive.
+const STEP_TIME: Duration = Duration::from_millis(20);
+
+/// What a client keeps over its connections.
+#[derive(Default)]
+struct Client {
+    events: Vec<String>,
+    positions: Positions,
+    has_reply: bool,
+    /// Dropping it ends the subscription.
+    stream: Option<RemoteHandle<Option<()>>>,
+}
+
+struct Scenario {
+    simulation: Simulation,
+    clients: BTreeMap<String, Rc<RefCell<Client>>>,
+    /// The id of each published text.
+    ids: BTreeMap<String, String>,
+}
+
+/// Returns the first step that does not hold.
+pub(crate) fn run(steps: &str) -> turmoil::Result {
+    let mut lines = steps.lines().map(str::trim).filter(|line| !line.is_empty());
+    let first = lines.next().and_then(|line| line.strip_prefix("nodes "));
+    let first = first.ok_or("the first step must be `nodes 3` or `nodes 3 with disks`")?;
+    let nodes = first.trim_end_matches(" with disks");
+    let plan = HistoryPlan::of_scenario(nodes.parse()?, nodes != first);
+    let mut simulation = Simulation::build(plan, 0)?;
+    simulation.until_recovered(nodes.parse()?)?;
+    let mut scenario = Scenario { simulation, clients: BTreeMap::new(), ids: BTreeMap::new() };
+    for (index, line) in lines.enumerate() {
+        let stepped = scenario.step(&Vec::from_iter(line.split_whitespace()));
+        stepped.map_err(|error| format!("step {}, `{line}`: {error}", index + 2))?;
+        scenario.simulation.cluster.run_for(STEP_TIME)?;
+    }
+    Ok(())
+}
+
+fn texts(batch: &Batch) -> impl Iterator<Item = String> {
+    batch.messages.iter().map(|it| String::from_utf8_lossy(&it.payload).into_owned())
+}
+
+fn compare(events: &[String], expected: &[&str]) -> turmoil::Result {
+    if events == expected { Ok(()) } else { Err(format!("found {events:?}").into()) }
+}
+
+impl Scenario {
+    fn step(&mut self, words: &[&str]) -> turmoil::Result {
+        match *words {
+            [verb @ ("publish" | "send"), node, topic, text, ref key @ ..] if key.len() < 2 => {
+                let request = PublishRequest {
+                    topic: topic.to_owned(),
+                    text: text.to_owned(),
+                    once: key.concat(),
+                    confirm: Confirm::Cluster.into(),
+                    ..PublishRequest::default()
+                };
+                self.publish(self.node(node)?, request, verb == "publish")
+            }
+            ["delete", node, topic, text] => self.delete(self.node(node)?, topic, text),
+            ["join", client, node, topic] => self.join(client, self.node(node)?, topic),
+            ["leave", client] => {
+                self.client(client)?.borrow_mut().stream = None;
+                Ok(())
+            }
+            ["expect", client, ref events @ ..] => {
+                let (client, cluster) = (self.client(client)?, &mut self.simulation.cluster);
+                cluster.run_until(DONE_WITHIN, |_| client.borrow().events.len() >= events.len())?;
+                cluster.run_for(QUIET)?;
+                compare(&client.borrow().events, events)
+            }
+            ["has", client, ref events @ ..] => {
+                compare(&self.client(client)?.borrow().events, events)
+            }
+            ["read", node, topic, ref events @ ..] => {
+                compare(&self.read(self.node(node)?, topic)?, events)
+            }
+            [verb @ ("hold" | "release" | "mute" | "unmute"), one, other] => {
+                let (one, other) = (self.node(one)?, self.node(other)?);
+                let (cluster, at) = (&self.simulation.cluster, &self.simulation.cluster.addresses);
+                match verb {
+                    "hold" => cluster.sim.hold(at[one], at[other]),
+                    "release" => cluster.sim.release(at[one], at[other]),
+                    _ => cluster.set_one_way(one, other, verb == "mute"),
+                }
+                Ok(())
+            }
+            ["recover", nodes] => {
+                self.simulation.cluster.run_for(CHECK_INTERVAL)?;
+                self.simulation.until_recovered(nodes.parse()?)
+            }
+            ["wait", ms] => self.simulation.cluster.run_for(Duration::from_millis(ms.parse()?)),
+            [verb, ref nodes @ ..] if !nodes.is_empty() => {
+                nodes.iter().try_for_each(|node| self.change_node(verb, self.node(node)?))
+            }
+            _ => Err("unknown step".into()),
+        }
+    }
+
+    fn change_node(&mut self, verb: &str, node: usize) -> turmoil::Result {
+        let Simulation { cluster, clients, disks, .. } = &mut self.simulation;
+        match verb {
+            "cut" | "heal" => cluster.set_isolated(node, verb == "cut"),
+            "freeze" | "thaw" => cluster.set_frozen(node, verb == "freeze"),
+            "stall" => {
+                let disk = disks.get(node).ok_or("begin with `nodes 3 with disks`")?;
+                disk.is_stalled.store(true, Ordering::Relaxed);
+            }
+            "kill" => cluster.kill(node),
+            "signal" => cluster.request_end(node, DrainState::Requested),
+            "drain" => cluster.drain(node, DONE_WITHIN)?,
+            "start" => {
+                disks.get(node).inspect(|disk| disk.is_stalled.store(false, Ordering::Relaxed));
+                clients.disconnect();
+                cluster.start(node);
+            }
+            _ => return Err("unknown step".into()),
+        }
+        Ok(())
+    }
+
+    fn node(&self, name: &str) -> Result<usize, String> {
+        let names = &self.simulation.cluster.names;
+        names.iter().position(|it| it == name).ok_or_else(|| format!("no node is called {name}"))
+    }
+
+    fn client(&self, name: &str) -> Result<Rc<RefCell<Client>>, String> {
+        self.clients.get(name).cloned().ok_or_else(|| format!("{name} has never joined"))
+    }
+
+    /// Runs until the request has an answer.
+    fn answer<T: 'static>(
+        &mut self,
+        request: impl Future<Output = Option<T>> + 'static,
+    ) -> turmoil::Result<T> {
+        let answer = Rc::new(RefCell::new(None));
+        let result = answer.clone();
+        self.simulation.spawn(request.map(move |it| *result.borrow_mut() = Some(it)));
+        self.simulation.until("the request has ended", |_| answer.borrow().is_some())?;
+        Ok(answer.take().flatten().ok_or("no answer")?)
+    }
+
+    fn publish(&mut self, node: usize, request: PublishRequest, waits: bool) -> turmoil::Result {
+        let (clients, text) = (self.simulation.clients.clone(), request.text.clone());
+        let publish = async move {
+            clients.call(node, ANSWERED_WITHIN, async |it| it.publish(request).await).await
+        };
+        if !waits {
+            self.simulation.spawn(publish.map(drop));
+            return Ok(());
+        }
+        let answer = self.answer(publish)?;
+        if answer.copies < 2 && !answer.stored && !answer.repeated {
+            return Err(format!("not confirmed: {answer:?}").into());
+        }
+        self.ids.entry(text).or_insert(answer.id);
+        Ok(())
+    }
+
+    fn delete(&mut self, node: usize, topic: &str, text: &str) -> turmoil::Result {
+        let id = self.ids.get(text).ok_or("this text was not published")?.clone();
+        let request = DeleteHistoryRequest { topic: topic.to_owned(), id, user: String::new() };
+        let clients = self.simulation.clients.clone();
+        self.answer(async move {
+            loop {
+                let request = request.clone();
+                let call = clients
+                    .call(node, ANSWERED_WITHIN, async |it| it.delete_history(request).await);
+                if call.await?.missing.is_empty() {
+                    return Some(());
+                }
+                sleep(CHECK_INTERVAL).await;
+            }
+        })
+    }
+
+    fn read(&mut self, node: usize, topic: &str) -> turmoil::Result<Vec<String>> {
+        let request = HistoryRequest { topic: topic.to_owned(), since: String::new(), limit: 100 };
+        let clients = self.simulation.clients.clone();
+        let page = self.answer(async move {
+            clients.call(node, ANSWERED_WITHIN, async |it| it.history(request).await).await
+        })?;
+        let loss = (!page.recovered).then(|| format!("!{}", page.reason));
+        Ok(loss.into_iter().chain(page.batches.iter().flat_map(texts)).collect())
+    }
+
+    fn join(&mut self, name: &str, node: usize, topic: &str) -> turmoil::Result {
+        let client = self.clients.entry(name.to_owned()).or_default().clone();
+        let clients = self.simulation.clients.clone();
+        let (task, stream) =
+            follow(clients, node, topic.to_owned(), client.clone()).remote_handle();
+        client.borrow_mut().has_reply = false;
+        client.borrow_mut().stream = Some(stream);
+        self.simulation.spawn(task);
+        self.simulation.until("the reply has arrived", |_| client.borrow().has_reply)
+    }
+}
+
+/// Receives until the stream ends.
+async fn follow(
+    clients: Rc<Clients>,
+    node: usize,
+    topic: String,
+    client: Rc<RefCell<Client>>,
+) -> Option<()> {
+    let since = client.borrow().positions.since(&topic).map(|since| (topic.clone(), since));
+    let (topics, since) = (vec![topic.clone()], since.into_iter().collect());
+    let request = SubscribeRequest { topics, since, patterns: Vec::new() };
+    let mut stream = clients.subscribe(node, request).await?;
+    loop {
+        let frame = stream.message().await.ok()??;
+        let Client { events, positions, has_reply, .. } = &mut *client.borrow_mut();
+        for event in frame.events {
+            match event.kind? {
+                EventKind::Reply(reply) => {
+                    let result = reply.topics.first().filter(|it| it.error.is_none())?;
+                    let is_lost = result.recovered == Some(false);
+                    events.extend(is_lost.then(|| format!("!{}", result.reason)));
+                    positions.replace(&topic, &result.position);
+                    *has_reply = true;
+                }
+                EventKind::Batch(batch) => {
+                    batch.messages.iter().for_each(|it| positions.receive(&topic, &it.id));
+                    events.extend(texts(&batch));
+                }
+                EventKind::Gap(gap) => events.push(format!("!{}", reason_name(gap.reason()))),
+                EventKind::Mark(mark) => positions.replace(&topic, &mark.position),
+                // The client stays although its node drains.
+                _ => {}
+            }
+        }
+    }
+}

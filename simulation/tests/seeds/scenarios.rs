@@ -1,0 +1,292 @@
+//! Hard cases of history, step by step. `simulation/src/history/scenario.rs` explains the steps.
+
+use std::process::Command;
+
+use super::PROGRAM;
+
+/// Defines a test for each scenario.
+macro_rules! scenarios {
+    ($($(#[$doc:meta])* $name:ident: $steps:literal,)*) => {
+        $(
+            $(#[$doc])*
+            #[test]
+            fn $name() {
+                let output = Command::new(&*PROGRAM).args(["scenario", $steps]).output().unwrap();
+                let error = String::from_utf8_lossy(&output.stderr);
+                let repeat = format!("cargo xtask sim scenario --log '{}'", $steps);
+                assert!(output.status.success(), "{error}\nrepeat it: {repeat}");
+            }
+        )*
+    };
+}
+
+scenarios! {
+    /// `paid` reaches Bob's node, but not the copy. Ann visits that node meanwhile.
+    repeat_after_freeze_reaches_returning_client: "
+        nodes 3
+        join bob n2 log:0
+        join ann n2 log:0
+        publish n0 log:0 created
+        leave ann
+        hold n0 n1
+        send n0 log:0 paid key
+        freeze n0
+        wait 10000
+        join ann n2 log:0
+        leave ann
+        publish n1 log:0 paid key
+        thaw n0
+        recover 3
+        publish n1 log:0 shipped
+        join ann n2 log:0
+        expect ann created paid shipped
+        expect bob created paid shipped",
+
+    connected_client_reads_again_after_thaw: "
+        nodes 3
+        join bob n2 log:0
+        join ann n2 log:0
+        leave ann
+        hold n0 n1
+        send n0 log:0 paid key
+        freeze n0
+        wait 10000
+        join ann n2 log:0
+        publish n1 log:0 other
+        thaw n0
+        recover 3
+        publish n0 log:0 paid key
+        expect ann other paid",
+
+    repeat_after_restart_keeps_newer_value: "
+        nodes 3 with disks
+        publish n0 price:0 paid one
+        publish n0 price:0 packed two
+        publish n0 price:0 shipped three
+        drain n2
+        start n2
+        recover 3
+        publish n2 price:0 paid one
+        join ann n1 price:0
+        expect ann shipped",
+
+    /// Only the keeper knows the key, and it does not know that the message is stored.
+    repeat_after_kill_keeps_newer_value: "
+        nodes 3 with disks
+        drain n2
+        recover 2
+        publish n0 price:0 paid one
+        kill n0
+        start n2
+        recover 2
+        publish n1 price:0 shipped two
+        publish n2 price:0 paid one
+        publish n1 price:0 paid one
+        join ann n2 price:0
+        expect ann shipped",
+
+    value_with_key_is_published_beside_frozen_node: "
+        nodes 3
+        freeze n0
+        publish n1 price:0 paid one
+        cut n2
+        wait 10000
+        send n2 price:1 alone two
+        join ann n2 price:1
+        expect ann alone",
+
+    join_beside_frozen_node_skips_old_value: "
+        nodes 3
+        join bob n2 price:1
+        publish n0 price:1 other
+        wait 2000
+        publish n0 price:0 old
+        publish n1 price:0 new
+        freeze n0
+        join ann n2 price:0
+        expect ann new",
+
+    /// The value is behind the last marker of its node.
+    join_receives_value_with_its_reply: "
+        nodes 3
+        publish n1 price:0 old
+        hold n0 n2
+        publish n0 price:0 new
+        join ann n2 price:0
+        has ann new",
+
+    /// Ann has `paid` from a replay, and no disk has it.
+    replayed_message_arrives_once_after_power_cut: "
+        nodes 3 with disks
+        join ann n2 log:0
+        publish n0 log:0 created
+        leave ann
+        wait 2000
+        stall n0 n1 n2
+        send n0 log:0 paid key
+        join ann n2 log:0
+        has ann created paid
+        kill n0 n1 n2
+        start n0 n1 n2
+        recover 3
+        publish n0 log:0 paid key
+        publish n0 log:0 shipped
+        join ann n2 log:0
+        expect ann created paid shipped",
+
+    /// The restored log continues behind the copy that Ann has read.
+    restored_messages_arrive_without_eviction: "
+        nodes 3 with disks
+        join bob n2 log:0
+        join ann n2 log:0
+        publish n0 log:0 created
+        leave ann
+        hold n0 n1
+        send n0 log:0 paid
+        cut n0
+        wait 10000
+        publish n0 log:0 shipped
+        kill n0
+        release n0 n1
+        heal n0
+        wait 3000
+        join ann n2 log:0
+        leave ann
+        start n0
+        recover 3
+        join ann n2 log:0
+        expect ann created paid shipped",
+
+    /// Bob keeps his node draining.
+    copy_on_last_draining_node_follows_deletion: "
+        nodes 2
+        publish n0 log:0 spam
+        publish n0 log:0 hello
+        join bob n1 log:1
+        signal n1
+        wait 500
+        delete n0 log:0 spam
+        kill n0
+        read n1 log:0 hello",
+
+    deleted_message_stays_deleted_after_repeat: "
+        nodes 3
+        publish n0 log:0 spam key
+        delete n1 log:0 spam
+        publish n2 log:0 spam key
+        publish n2 log:0 hello
+        read n0 log:0 hello",
+
+    frozen_node_keeps_order_of_its_subscribers: "
+        nodes 3
+        join ann n2 log:0
+        freeze n2
+        wait 6000
+        publish n0 log:0 1
+        publish n1 log:0 2
+        publish n0 log:0 3
+        publish n1 log:0 4
+        thaw n2
+        expect ann 1 2 3 4",
+
+    late_node_causes_report_for_its_messages: "
+        nodes 3 with disks
+        join ann n2 log:0
+        leave ann
+        publish n0 log:0 paid
+        kill n0 n1 n2
+        start n1 n2
+        recover 2
+        read n2 log:0 !unknown_start
+        join ann n2 log:0
+        has ann !unknown_start
+        start n0
+        recover 3
+        read n2 log:0 paid",
+
+    spare_copy_keeps_messages_after_deletion: "
+        nodes 3
+        publish n0 log:0 spam
+        delete n0 log:0 spam
+        publish n0 log:0 hello
+        kill n0
+        recover 2
+        kill n1
+        start n0
+        recover 2
+        read n2 log:0 hello",
+
+    /// The new start of n3 knows the first start of n0 only as ended.
+    new_node_misses_ended_starts_when_cut_off: "
+        nodes 4
+        publish n0 log:0 paid
+        drain n0
+        start n0
+        recover 4
+        drain n3
+        start n3
+        recover 4
+        cut n3
+        wait 15000
+        read n3 log:0 !no_answer",
+
+    kill_of_one_of_two_loses_nothing: "
+        nodes 2 with disks
+        join ann n0 log:0
+        leave ann
+        publish n0 log:0 paid
+        send n0 other news
+        wait 1500
+        kill n0
+        join ann n1 log:0
+        expect ann paid",
+
+    kill_during_change_of_keeper_loses_nothing: "
+        nodes 4
+        join ann n3 log:0
+        publish n0 log:0 1
+        drain n1
+        publish n0 log:0 2
+        kill n0
+        recover 2
+        expect ann 1 2",
+
+    /// Ann reads the messages of both nodes together.
+    subscriber_keeps_order_after_cut: "
+        nodes 3
+        join ann n2 log:0
+        cut n2
+        wait 6000
+        publish n0 log:0 1
+        publish n1 log:0 2
+        publish n0 log:0 3
+        unmute n0 n2
+        unmute n2 n0
+        wait 1000
+        heal n2
+        expect ann 1 2 3",
+
+    /// The repeat comes from a start that the subscriber's position lacks.
+    repeat_from_new_start_arrives_once: "
+        nodes 3
+        join ann n2 log:0
+        leave ann
+        publish n0 log:0 paid key
+        drain n1
+        start n1
+        recover 3
+        publish n1 log:0 paid key
+        join ann n2 log:0
+        expect ann paid",
+
+    message_stored_alone_arrives_after_cut: "
+        nodes 3 with disks
+        join ann n2 log:0
+        leave ann
+        cut n0
+        wait 10000
+        publish n0 log:0 alone
+        join ann n2 log:0
+        heal n0
+        expect ann alone",
+}
