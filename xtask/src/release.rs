@@ -3,7 +3,9 @@
 //! Invariant: a version is released once, from a commit that has passed all checks.
 
 use std::fs;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::{Error, Result};
+use std::ops::Range;
 use std::path::Path;
 
 use crate::ci;
@@ -15,10 +17,10 @@ Prepares the release of the current commit, with the version in Cargo.toml.
 
 Usage: cargo xtask release
 
-The command runs `cargo xtask ci --full` and `cargo xtask bench instructions`. It then dates the
-entry in CHANGELOG.md, adds the version to docs/upgrading.md, and records files in testdata for the
-tests of later versions. It commits and publishes nothing. testdata/released/README.md has all steps
-of a release.
+The command runs `cargo xtask ci --full`, `cargo xtask bench instructions`, and 2,000 simulations of
+history with fresh seeds. It then dates the entry in CHANGELOG.md, adds the version to
+docs/upgrading.md, and records files in testdata for the tests of later versions. It commits and
+publishes nothing. testdata/released/README.md has all steps of a release.
 ";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -27,6 +29,9 @@ const CHANGELOG: &str = "CHANGELOG.md";
 const VERSIONS_PAGE: &str = "docs/upgrading.md";
 const VERSIONS_HEAD: &str = "| Version | Commit | Database schema |\n| --- | --- | --- |\n";
 const SCHEMA_SOURCE: &str = "crates/database/src/schema.rs";
+/// The seeds that simulate history, without those that CI runs.
+const HISTORY_SEEDS: Range<u64> = 1_100_000..3_000_000;
+const SWEPT: u64 = 2_000;
 
 pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     if let [argument, ..] = arguments {
@@ -36,6 +41,7 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
     ci::ci(&["--full"])?;
     command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
+    command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
     if clean_commit()? != commit {
         return Err(Error::other("the commit changed during the checks; run the command again"));
     }
@@ -44,6 +50,12 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     })?;
     println!("Version {VERSION} is commit {commit}. Commit the changes in `git status`.");
     Ok(())
+}
+
+/// Returns a random seed at which a sweep begins.
+fn first_seed() -> u64 {
+    HISTORY_SEEDS.start
+        + RandomState::new().hash_one(()) % (HISTORY_SEEDS.end - HISTORY_SEEDS.start - SWEPT)
 }
 
 /// Returns the current commit, or an error if the files differ from it.
