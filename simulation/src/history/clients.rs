@@ -241,7 +241,8 @@ impl Clients {
                 self.call(node, ANSWERED_WITHIN, async |it| it.delete_history(request).await).await;
             log::debug!(topic = plan.name, number, "the answer to a deletion has arrived");
             each(&|it| it.may_be_deleted = true);
-            // docs/guarantees.md: "If a deletion finds no message, its repeats stay."
+            // docs/guarantees.md: "If a deletion finds no message, it deletes no repeat of that
+            // message either."
             is_key_known |= answer.as_ref().is_some_and(|it| it.messages > 0);
             if answer.is_some_and(|it| it.missing.is_empty()) {
                 let is_covered =
