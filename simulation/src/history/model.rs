@@ -363,7 +363,8 @@ impl Judge<'_> {
             None => (0..all.len()).all(|it| !all[it].may_be_deleted || is_older(it, **newer)),
         };
         let newer = known.iter().find(replaces).map(|it| self.describe(*it));
-        newer.map_or(Ok(()), |newer| Err(format!("the value is {value:?}, and not {newer}")))
+        let value = || value.map_or("missing".to_owned(), |it| self.describe(it));
+        newer.map_or(Ok(()), |newer| Err(format!("the value is {}, and not {newer}", value())))
     }
 
     /// A limit evicts the oldest messages of a node. On one node, they are the oldest of the topic.
