@@ -230,8 +230,7 @@ impl Judge<'_> {
             "evicted" => self.topic.may_evict,
             "SLOW_SUBSCRIBER" => self.topic.may_evict && self.plan.has_small_mailboxes,
             "no_answer" => is_silent || is_gone,
-            // A gap has this reason in place of `no_answer`.
-            "LINK" => is_silent || is_gone && self.has(Away, time.clone()) || self.topic.may_evict,
+            "LINK" => is_silent || self.topic.may_evict,
             "unknown_start" | "MEMBER_LOST" => is_gone,
             _ => false,
         };
