@@ -154,6 +154,9 @@ fn slow_request(request: &v1::Request) -> Step {
     if !publish.payload.is_empty() && !publish.text.is_empty() {
         return Step::Refused(id, "invalid");
     }
+    if !publish.once.is_empty() && (!publish.only_node.is_empty() || publish.once.len() > 255) {
+        return Step::Refused(id, "invalid");
+    }
     if publish.topic.chars().any(char::is_control) {
         return Step::Refused(id, "topic_control_character");
     }
@@ -198,8 +201,17 @@ fn publish() -> impl Strategy<Value = v1::PublishRequest> {
     ];
     let flags = (prop_oneof![6 => Just(0), 1 => 0..5_i32], any::<bool>(), any::<bool>());
     let headers = prop::collection::hash_map("[a-z]{0,2}", "[a-z]{0,2}", 0..3);
-    (topic, payload, text(), text(), headers, flags, text()).prop_map(
-        |(topic, payload, text, event, headers, (confirm, exclude_self, trace), only_node)| {
+    (topic, payload, text(), text(), headers, flags, text(), text()).prop_map(
+        |(
+            topic,
+            payload,
+            text,
+            event,
+            headers,
+            (confirm, exclude_self, trace),
+            only_node,
+            once,
+        )| {
             let payload = payload.into();
             v1::PublishRequest {
                 topic,
@@ -211,7 +223,7 @@ fn publish() -> impl Strategy<Value = v1::PublishRequest> {
                 exclude_self,
                 only_node,
                 trace,
-                once: String::new(),
+                once,
             }
         },
     )
