@@ -50,7 +50,7 @@ def decode(data: bytes) -> Any:
 
 
 def from_fields(kind: type[_Frozen], fields: dict[str, object]) -> _Frozen:
-    """Return a frozen dataclass with all its fields, in a third of its constructor's time."""
+    """Return a frozen dataclass with all its fields, in half of its constructor's time."""
     made = object.__new__(kind)
     object.__setattr__(made, "__dict__", fields)
     return made
