@@ -230,7 +230,8 @@ impl Judge<'_> {
             "evicted" => self.topic.may_evict,
             "SLOW_SUBSCRIBER" => self.topic.may_evict && self.plan.has_small_mailboxes,
             "no_answer" => is_silent || is_gone,
-            "LINK" => is_silent || self.topic.may_evict,
+            // A gap has this reason for `no_answer`, and for messages that a link has dropped.
+            "LINK" => is_silent || is_gone || self.topic.may_evict,
             "unknown_start" | "MEMBER_LOST" => is_gone,
             _ => false,
         };
