@@ -231,7 +231,14 @@ impl HistoryService {
         }
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
         let after = held.map_or(0, |(_, log)| log.upto);
-        let Some(mut items) = self.read_items(store, start, header, after).await? else {
+        if held.is_some() {
+            let tail = self.read_items(store, start, header, after).await?;
+            if tail.is_none_or(|tail| tail.upto == after) {
+                return Ok(());
+            }
+        }
+        // In a tail alone, the earlier messages of a topic would count as evicted.
+        let Some(mut items) = self.read_items(store, start, header, 0).await? else {
             return Ok(());
         };
         if store.is_behind() && header.ended_ms.is_none() && held.is_none() {
@@ -245,9 +252,6 @@ impl HistoryService {
         let ended_at = header.ended_ms.map_or(at.now, |ms| at.time_of(ms));
         if let Some((holder, _)) = held {
             storing.notes.lock().apply(&mut log, store.is_shared());
-            if upto == after {
-                return Ok(());
-            }
             self.send_tail(holder, &log, after, heard + 1).await?;
         } else {
             let notes = storing.notes.lock();
