@@ -20,6 +20,7 @@ use waxwing_base::types::{Namespace, Topic, TopicHasher};
 use waxwing_broker::{BrokerError, check_sizes};
 use waxwing_config::Limits;
 use waxwing_proto::frames::{PREFIX_LEN, put_prefix};
+use waxwing_pubsub::once::OnceKey;
 use waxwing_pubsub::{Messages, Span};
 use waxwing_router::Confirm;
 
@@ -157,6 +158,16 @@ impl Requests<'_> {
             }
         }
         Ok(self.finish_run())
+    }
+
+    /// The keys of the remaining publishes. Call this only if the last part had a key.
+    pub(super) fn remaining_keys(&mut self) -> impl Iterator<Item = (Topic, OnceKey)> {
+        let frames = self.frames.clone();
+        let mut rest = Requests { decoder: self.decoder, frames, run: None, after: None, ..*self };
+        std::iter::from_fn(move || rest.next().ok()?).filter_map(|part| match part {
+            Part::Run(run) => Some((run.topic, run.messages.once?)),
+            Part::Request { .. } | Part::Refused { .. } => None,
+        })
     }
 
     /// Returns the remaining requests as frames. Call this only if the last part was not a run.

@@ -3,6 +3,7 @@
 //! Publishes keep that order too. Only the confirmations of publishes and subscribes are awaited in
 //! the background. Processing ends with the attachment.
 
+use std::iter::once;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -135,12 +136,18 @@ async fn process_requests(
     pending: &mut Pending,
 ) -> Result<std::convert::Infallible, StreamEnd> {
     let mut budget = YieldBudget::new(deps.clock);
+    let mut expected_keys = None;
     loop {
         let limits = pending.attachment.limits();
+        let has_looked_up = expected_keys.take().is_some();
         let frames = match request_reader.left.take() {
             Some(frames) => frames,
             None => {
                 match budget.next(pending.wait(request_reader.reader.read(limits.frame))).await?? {
+                    // The publishes that have arrived during a lookup share the next one.
+                    Some(frames) if has_looked_up => {
+                        request_reader.reader.with_arrived(frames, limits.frame)
+                    }
                     Some(frames) => frames,
                     None => {
                         // The client has sent its last request, and still receives all replies.
@@ -172,6 +179,14 @@ async fn process_requests(
                     let now = keep_to_rate(deps, pending, &mut patience, now).await?;
                     if !deps.broker.is_ready() {
                         pending.wait(deps.broker.until_ready()).await?;
+                    }
+                    if let Some(key) = run.messages.once
+                        && expected_keys.is_none()
+                        && deps.router.has_latest(&run.topic)
+                    {
+                        let keys = once((run.topic.clone(), key)).chain(requests.remaining_keys());
+                        let user = pending.attachment.auth().subject();
+                        expected_keys = Some(deps.router.expect_keys(keys, user));
                     }
                     match deps.router.split_by_history(&run.topic, &run.messages) {
                         None => publish(deps, pending, run, now).await?,

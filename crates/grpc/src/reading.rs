@@ -7,6 +7,7 @@
 //! incomplete message exceeds the limit by one data frame at most.
 
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt as _;
 use http_body::Body as _;
 use tonic::body::Body;
 use waxwing_base::grpc::{self, InvalidPrefix};
@@ -16,6 +17,8 @@ use waxwing_runtime::supervise::Shutdown;
 /// Smaller reads are copied. So a message in a slow mailbox occupies no more memory than it counts
 /// for.
 pub(super) const COPIED_BELOW: usize = 8 << 10;
+/// `with_arrived` adds no message to so many bytes.
+const JOINED_MAX: usize = 256 << 10;
 
 #[derive(Debug)]
 pub(super) struct FrameReader {
@@ -24,6 +27,8 @@ pub(super) struct FrameReader {
     tail: BytesMut,
     held_tail: Holding,
     connection: Shutdown,
+    /// The end of the stream, if `with_arrived` has reached it.
+    end: Option<Result<(), ReadError>>,
 }
 
 /// Why the rest of the stream is unusable.
@@ -46,7 +51,7 @@ pub(super) enum ReadError {
 
 impl FrameReader {
     pub(super) fn new(body: Body, connection: Shutdown) -> Self {
-        Self { body, tail: BytesMut::new(), held_tail: Holding::default(), connection }
+        Self { body, tail: BytesMut::new(), held_tail: Holding::default(), connection, end: None }
     }
 
     /// Whether the client has closed its side, and all its messages are read.
@@ -57,6 +62,9 @@ impl FrameReader {
     /// Returns one or more complete messages with their prefixes, or `None` if the client has
     /// closed its side. The future can be dropped at any `await`.
     pub(super) async fn read(&mut self, frame_max: usize) -> Result<Option<Bytes>, ReadError> {
+        if let Some(end) = &self.end {
+            return end.clone().map(|()| None);
+        }
         loop {
             if !self.tail.is_empty() && self.connection.is_cancelled() {
                 return Err(ReadError::Broken);
@@ -83,6 +91,19 @@ impl FrameReader {
                 return Ok(Some(messages));
             }
         }
+    }
+
+    /// Appends the messages that have arrived to those of the last read. Does not wait.
+    pub(super) fn with_arrived(&mut self, messages: Bytes, frame_max: usize) -> Bytes {
+        let mut all = BytesMut::from(messages);
+        while all.len() < JOINED_MAX && self.end.is_none() {
+            match self.read(frame_max).now_or_never() {
+                Some(Ok(Some(more))) => all.extend_from_slice(&more),
+                Some(end) => self.end = Some(end.map(drop)),
+                None => break,
+            }
+        }
+        all.freeze()
     }
 
     /// Reads to the end of the stream. Meanwhile, the memory budget counts `held` more bytes.
@@ -167,6 +188,15 @@ mod tests {
         }
         parts.push(all);
         parts
+    }
+
+    #[tokio::test]
+    async fn arrived_messages_precede_their_error() {
+        let all = messages(&[3, 4, 5]);
+        let mut reader = reader(split(all.slice(..20), &[8, 4]));
+        let first = reader.read(100).await.unwrap().unwrap();
+        assert_eq!(reader.with_arrived(first, 100), all[..17]);
+        assert_eq!(reader.read(100).await, Err(ReadError::Cut));
     }
 
     #[tokio::main(flavor = "current_thread")]

@@ -240,7 +240,7 @@ impl HistoryService {
             }
             Call::Read(read) => self.read_here(&read),
             Call::Delete(deletion, stamp) => self.delete_here(deletion, stamp),
-            Call::Key(topic, key) => Reply::Key(self.key_here(&topic, key)),
+            Call::Keys(keys) => Reply::Keys(self.keys_here(&keys)),
             Call::Notes => Reply::Notes(self.store_notes()),
             Call::Restored { start, node, upto, ended_at } => {
                 self.on_restored(start, &node, upto, ended_at);

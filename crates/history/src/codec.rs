@@ -15,7 +15,7 @@ use waxwing_proto::peer as pb;
 use waxwing_pubsub::history::budget::{Offer, Usage};
 use waxwing_pubsub::history::copies::{CountingCopy, Tail};
 use waxwing_pubsub::history::log::{Deletion, Items, NewerTopics};
-use waxwing_pubsub::history::{LogPart, Since, Stamp, Start, StartInfo};
+use waxwing_pubsub::history::{LogPart, Position, Since, Stamp, Start, StartInfo};
 use waxwing_pubsub::once::{KeyUse, OnceKey, SeenKey};
 
 use self::convert::{
@@ -24,7 +24,7 @@ use self::convert::{
 };
 use super::storing::codec::{StoreNotes, parse_coverage, parse_notes, to_coverage, to_notes};
 use crate::convert::{CodecError, parse_durability, parse_topic, to_durability};
-use crate::value_keys::KeyAnswer;
+use crate::value_keys::{KeyAnswer, KeysAnswer};
 
 /// A request to another member.
 #[derive(Debug, Clone)]
@@ -64,8 +64,8 @@ pub(super) enum Call {
     },
     /// Announces the stamps of the values of topics with `latest`.
     Latest(Vec<(Topic, Stamp)>),
-    /// Looks up the key of a latest value. Version 0.5.0 refuses it.
-    Key(Topic, OnceKey),
+    /// Looks up the keys of latest values. Version 0.5.0 refuses it.
+    Keys(Vec<(Topic, OnceKey)>),
 }
 
 /// Reads topics from the receiver's log, and from its copies of starts that are not live for the
@@ -101,7 +101,7 @@ pub(super) enum Reply {
         key: Option<KeyUse>,
     },
     Latest,
-    Key(KeyAnswer),
+    Keys(KeysAnswer),
     Notes(StoreNotes),
     Refused(String),
 }
@@ -195,11 +195,9 @@ pub(super) fn call(call: &Call, now: Time) -> Bytes {
         Call::Latest(topics) => {
             Kind::Latest(pb::LatestStamps { topics: topics.iter().map(to_latest).collect() })
         }
-        Call::Key(topic, key) => Kind::Key(pb::KeyWanted {
-            namespace: topic.namespace().to_string(),
-            topic: topic.to_string(),
-            key: key.bits(),
-        }),
+        Call::Keys(keys) => {
+            Kind::Keys(pb::KeysWanted { keys: keys.iter().map(to_wanted).collect() })
+        }
     };
     pb::HistoryCall { kind: Some(kind) }.encode_to_vec().into()
 }
@@ -262,10 +260,9 @@ pub(super) fn parse_call(
             let topics = topics.iter().map(|topic| parse_latest(topic, hasher));
             Call::Latest(topics.collect::<Result<_, _>>()?)
         }
-        Kind::Key(pb::KeyWanted { namespace, topic, key }) => Call::Key(
-            parse_topic(&namespace, topic.as_bytes(), hasher)?,
-            OnceKey::from_bits(key).ok_or(CodecError::Bad("key"))?,
-        ),
+        Kind::Keys(pb::KeysWanted { keys }) => {
+            Call::Keys(keys.iter().map(|it| parse_wanted(it, hasher)).collect::<Result<_, _>>()?)
+        }
     })
 }
 
@@ -315,7 +312,10 @@ pub(super) fn reply(reply: &Reply) -> Bytes {
             })
         }
         Reply::Latest => Kind::LatestHeard(pb::LatestStampsHeard {}),
-        Reply::Key(found) => Kind::Key(to_found(*found)),
+        Reply::Keys(KeysAnswer { keys, logged }) => Kind::Keys(pb::KeysFound {
+            keys: keys.iter().map(to_found).collect(),
+            logged: logged.iter().map(to_id).collect(),
+        }),
         Reply::Notes(notes) => Kind::Notes(to_notes(notes)),
         Reply::Refused(why) => Kind::Refused(why.clone()),
     };
@@ -359,18 +359,37 @@ pub(super) fn parse_reply(bytes: Bytes, hasher: &TopicHasher) -> Result<Reply, C
             Reply::Delete { messages, logs: logs.collect::<Result<_, CodecError>>()?, key }
         }
         Kind::LatestHeard(pb::LatestStampsHeard {}) => Reply::Latest,
-        Kind::Key(found) => Reply::Key(parse_found(&found)),
+        Kind::Keys(found) => {
+            let mut logged = Position::default();
+            for id in &found.logged {
+                let (start, number) = parse_optional_id(id)?.ok_or(CodecError::Bad("id"))?;
+                logged.set(start, number);
+            }
+            Reply::Keys(KeysAnswer { keys: found.keys.iter().map(parse_found).collect(), logged })
+        }
         Kind::Notes(notes) => Reply::Notes(parse_notes(notes, hasher)?),
         Kind::Refused(why) => Reply::Refused(why),
     })
 }
 
-fn to_found(KeyAnswer { seen, is_logged, value }: KeyAnswer) -> pb::KeyFound {
+fn to_wanted((topic, key): &(Topic, OnceKey)) -> pb::KeyWanted {
+    let namespace = topic.namespace().to_string();
+    pb::KeyWanted { namespace, topic: topic.to_string(), key: key.bits() }
+}
+
+fn parse_wanted(
+    wanted: &pb::KeyWanted,
+    hasher: &TopicHasher,
+) -> Result<(Topic, OnceKey), CodecError> {
+    let topic = parse_topic(&wanted.namespace, wanted.topic.as_bytes(), hasher)?;
+    Ok((topic, OnceKey::from_bits(wanted.key).ok_or(CodecError::Bad("key"))?))
+}
+
+fn to_found(KeyAnswer { seen, value }: &KeyAnswer) -> pb::KeyFound {
     pb::KeyFound {
         key: seen.map(|it| to_key(&it.used)),
         start: seen.map(|it| it.used.start.to_string()).unwrap_or_default(),
         durability: seen.map(|it| to_durability(it.durability)),
-        is_logged,
         highest: value.0.0,
         is_value: value.1,
     }
@@ -381,7 +400,7 @@ fn parse_found(found: &pb::KeyFound) -> KeyAnswer {
         let used = parse_key(key, Start::parse(&found.start)?)?;
         Some(SeenKey { used, durability: parse_durability(found.durability?), is_lost: false })
     });
-    KeyAnswer { seen, is_logged: found.is_logged, value: (Stamp(found.highest), found.is_value) }
+    KeyAnswer { seen, value: (Stamp(found.highest), found.is_value) }
 }
 
 fn to_latest((topic, stamp): &(Topic, Stamp)) -> pb::LatestStamp {

@@ -90,6 +90,7 @@ pub use self::peers::Links;
 pub use self::reads::HistoryPage;
 pub use self::report::HistoryReport;
 pub use self::summaries::{Round, Summaries};
+pub use self::value_keys::ExpectedKeys;
 
 /// How long a confirmed publish waits until a second node has the message.
 const COPY_WAIT: Duration = Duration::from_secs(1);
@@ -130,6 +131,7 @@ pub struct HistoryService {
     storing: storing::Storing,
     overlap: overlap::Overlap,
     latest: latest::LatestAnnouncements,
+    expected_keys: value_keys::KeyIndex,
     subscribers: Subscribers,
     outcomes: report::Outcomes,
     rules_age: upkeep::RulesAge,
@@ -186,6 +188,7 @@ impl HistoryService {
             storing: storing::Storing::default(),
             overlap: overlap::Overlap::default(),
             latest: latest::LatestAnnouncements::default(),
+            expected_keys: value_keys::KeyIndex::default(),
             subscribers: Subscribers::default(),
             outcomes: report::Outcomes::default(),
             rules_age: upkeep::RulesAge::default(),

@@ -163,7 +163,14 @@ pub(super) async fn publish_many(
 
     let (mut results, mut open) = (Vec::new(), Vec::new());
     let (broker, decision) = (&context.broker, &mut RateDecision::default());
-    for run in runs(items.0, key_in(&headers)?, &limits) {
+    let runs = runs(items.0, key_in(&headers)?, &limits);
+    let keys = runs.iter().filter_map(|run| {
+        let Run::Valid { topic, messages } = run else { return None };
+        let (key, hasher) = (messages.once?, context.router.hasher());
+        Some((hasher.topic(auth.namespace(), topic, limits.topic).ok()?, key))
+    });
+    let _expected_keys = context.router.expect_keys(keys, auth.subject());
+    for run in runs {
         match run {
             Run::Invalid(error) => open.push(results_of(1, Err(error))),
             Run::Valid { topic, messages } => {

@@ -1709,7 +1709,7 @@ pub mod history_call {
         #[prost(message, tag = "8")]
         Restored(super::LogRestored),
         #[prost(message, tag = "9")]
-        Key(super::KeyWanted),
+        Keys(super::KeysWanted),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1744,9 +1744,9 @@ pub mod history_reply {
         /// to `notes`
         #[prost(message, tag = "8")]
         Notes(super::StoreNotes),
-        /// to `key`
+        /// to `keys`
         #[prost(message, tag = "9")]
-        Key(super::KeyFound),
+        Keys(super::KeysFound),
     }
 }
 /// Continues the receiver's copy of a start's log.
@@ -2025,7 +2025,12 @@ pub struct KeyUse {
     #[prost(string, tag = "4")]
     pub namespace: ::prost::alloc::string::String,
 }
-/// Looks up the key of a publish to a topic with `latest`.
+/// Looks up the keys of publishes to topics with `latest`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KeysWanted {
+    #[prost(message, repeated, tag = "1")]
+    pub keys: ::prost::alloc::vec::Vec<KeyWanted>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeyWanted {
     #[prost(string, tag = "1")]
@@ -2034,6 +2039,15 @@ pub struct KeyWanted {
     pub topic: ::prost::alloc::string::String,
     #[prost(fixed64, tag = "3")]
     pub key: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct KeysFound {
+    /// in the order of the call
+    #[prost(message, repeated, tag = "1")]
+    pub keys: ::prost::alloc::vec::Vec<KeyFound>,
+    /// the last message id of the receiver's log, and of each copy
+    #[prost(string, repeated, tag = "2")]
+    pub logged: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeyFound {
@@ -2046,14 +2060,11 @@ pub struct KeyFound {
     /// of that start
     #[prost(message, optional, tag = "3")]
     pub durability: ::core::option::Option<Durability>,
-    /// the receiver's log or copy reaches the batch
-    #[prost(bool, tag = "4")]
-    pub is_logged: bool,
     /// the highest stamp of the topic in the receiver's logs
-    #[prost(fixed64, tag = "5")]
+    #[prost(fixed64, tag = "4")]
     pub highest: u64,
     /// the message with that stamp has the key
-    #[prost(bool, tag = "6")]
+    #[prost(bool, tag = "5")]
     pub is_value: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

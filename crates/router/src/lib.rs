@@ -64,7 +64,9 @@ pub use self::publish::{
 };
 pub use self::reports::{RouterReport, SlowMailbox, TopicReport};
 pub use self::subscribe::{Confirmed, InactiveSubscriptions, SubscriptionObserver};
-pub use waxwing_history::{DeletionResult, HistoryPage, HistoryReport, Join, TopicStart};
+pub use waxwing_history::{
+    DeletionResult, ExpectedKeys, HistoryPage, HistoryReport, Join, TopicStart,
+};
 
 /// Longest time that a publisher waits for receivers that are over half full and still drain.
 pub const PACE_MAX: Duration = Duration::from_millis(5);

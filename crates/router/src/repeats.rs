@@ -12,6 +12,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use smallvec::SmallVec;
+use waxwing_base::types::Topic;
+use waxwing_history::ExpectedKeys;
 use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::once::{Durability, OnceKey, SeenKey};
@@ -46,6 +48,24 @@ impl RouterHandle {
         let Some(key) = messages.once else { return false };
         let seen = self.0.seen(publish, key.scoped(topic, messages.sender()));
         seen.is_some_and(|seen| self.0.replaces(&seen, publish))
+    }
+
+    /// Whether the topic's rule has `latest`.
+    pub fn has_latest(&self, topic: &Topic) -> bool {
+        self.0.registry.history().keep(topic).is_some_and(|keep| keep.latest)
+    }
+
+    /// Lets the next publishes of a client share the lookups of their keys, until the result is
+    /// dropped. `keys` are in the order of the publishes, and as the client has sent them.
+    #[must_use]
+    pub fn expect_keys(
+        &self,
+        keys: impl IntoIterator<Item = (Topic, OnceKey)>,
+        user: Option<&str>,
+    ) -> ExpectedKeys {
+        let latest_keys = keys.into_iter().filter(|(topic, _)| self.has_latest(topic));
+        let scoped = latest_keys.map(|(topic, key)| (topic.clone(), key.scoped(&topic, user)));
+        self.0.history.expect_keys(scoped.collect())
     }
 }
 

@@ -85,6 +85,22 @@ scenarios! {
         join ann n2 price:0
         expect ann shipped",
 
+    /// Only `n2` knows the key, and only the new keeper has a copy of the log.
+    repeat_after_change_of_keeper_keeps_newer_value: "
+        nodes 3
+        publish n0 price:0 paid one
+        publish n0 price:0 shipped
+        kill n1
+        start n1
+        wait 320
+        send n0 price:1 other two
+        hold n0 n2
+        wait 500
+        kill n0
+        publish n2 price:0 paid one
+        join ann n2 price:0
+        expect ann shipped",
+
     value_with_key_is_published_beside_frozen_node: "
         nodes 3
         freeze n0
@@ -156,6 +172,23 @@ scenarios! {
         recover 3
         join ann n2 log:0
         expect ann created paid shipped",
+
+    /// The copy on the disk of `n2` is longer than that of `n1`, by the deleted message.
+    missed_deletion_spares_earlier_messages: "
+        nodes 3 with disks
+        publish n0 log:0 hello
+        publish n0 log:0 spam
+        drain n0
+        recover 2
+        wait 3000
+        drain n2
+        delete n1 log:0 spam
+        kill n1
+        start n1
+        recover 1
+        start n2
+        recover 2
+        read n1 log:0 hello",
 
     /// Bob keeps his node draining.
     copy_on_last_draining_node_follows_deletion: "

@@ -1,15 +1,24 @@
 //! Tests of publishes with a key.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::{Session, to};
 use cluster_tests::http;
 use cluster_tests::in_process::{Cluster, texts};
+use cluster_tests::wait::within;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use waxwing_base::history_rules::Keep;
+use waxwing_config::Config;
 use waxwing_node::NodeHandle;
+use waxwing_proto::v1::request::Kind;
+use waxwing_proto::v1::{Confirm, Hello, PublishRequest};
 use waxwing_rights::development::token;
 
 use super::{JSON, assert_error, get, json_of, send, with_history};
+use crate::history::keep_all;
 
 /// The key is also the payload.
 async fn publish(node: &NodeHandle, topic: &str, key: &str) -> Value {
@@ -32,6 +41,77 @@ async fn repeats_through_any_node_arrive_once() {
     }
     let history = json_of(&get(&nodes[0], "/v1/topics/history:1/history").await);
     assert_eq!(history["messages"].as_array().unwrap().len(), 3, "{history}");
+}
+
+/// With a lookup for each of them, a test on `distant_nodes` exceeds its time limit.
+const VALUES: u64 = 200;
+
+fn keep_latest(node: &NodeHandle) {
+    keep_all(node, Keep { messages: 1, latest: true, ..Keep::DEFAULT });
+}
+
+/// Nodes `a` and `b`, with a round trip of 400 ms.
+async fn distant_nodes() -> Cluster {
+    let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
+    for (name, other) in [("a", "b"), ("b", "a")] {
+        keep_latest(&cluster.node(name));
+        cluster.connections(name, other).delay(Duration::from_millis(200));
+    }
+    cluster
+}
+
+/// Publishes a value for each key in one request, and returns which ones were repeats.
+async fn publish_values(node: &NodeHandle, keys: &[u64]) -> Vec<u64> {
+    let item =
+        |key: &u64| json!({ "topic": format!("price:{}", key % 3), "once": key.to_string() });
+    let items = Value::from_iter(keys.iter().map(item)).to_string();
+    let answer = json_of(&send(node, "POST /v1/publish", JSON, &items).await);
+    let is_repeat = |index: &usize| {
+        let result = &answer["results"][index];
+        assert!(result["copies"].as_u64() > Some(0), "not kept: {result}");
+        result["repeated"] == true
+    };
+    (0..keys.len()).filter(is_repeat).map(|index| keys[index]).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn values_of_one_request_share_a_lookup() {
+    let cluster = distant_nodes().await;
+    let repeats = publish_values(&cluster.node("a"), &Vec::from_iter(0..VALUES)).await;
+    assert!(repeats.is_empty(), "{repeats:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn values_of_waiting_frames_share_a_lookup() {
+    let cluster = distant_nodes().await;
+    let session = Session::open(&Caller::default(), &cluster.node("a"), Hello::default()).await;
+    let mut session = session.unwrap();
+    for id in 1..=VALUES {
+        let (once, confirm) = (id.to_string(), Confirm::Node.into());
+        let request = PublishRequest { once, confirm, ..to(&format!("price:{}", id % 3), "") };
+        session.send_one(id, Kind::Publish(request)).await;
+    }
+    within("all publishes have a reply", async {
+        for id in 1..=VALUES {
+            assert_eq!(session.error_code().await, (id, String::new()));
+        }
+    })
+    .await;
+}
+
+/// The second repeat is in a later lookup than the first one.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_node_finds_repeats_among_new_values() {
+    let mut cluster = Cluster::start(&["a"]).await;
+    keep_latest(&cluster.node("a"));
+    publish_values(&cluster.node("a"), &[7, 550, 1_000, 1_001, 1_002]).await;
+    let mut config = Config::for_test("b");
+    // A slow member still answers in time.
+    config.limits.confirm = Duration::from_secs(3_600);
+    cluster.join(config).await;
+    cluster.converged(&["a", "b"]).await;
+    keep_latest(&cluster.node("b"));
+    assert_eq!(publish_values(&cluster.node("b"), &Vec::from_iter(0..600)).await, [7, 550]);
 }
 
 #[tokio::test]

@@ -39,7 +39,7 @@ mod samples {
     use waxwing_pubsub::once::{Durability, SeenKey};
     use waxwing_pubsub::{Batch, MessagesBuilder, OnceKey, Origin};
 
-    use super::super::{HeardStart, KeyAnswer, KeyUse, Offer, Read, Usage, ago};
+    use super::super::{HeardStart, KeyAnswer, KeyUse, KeysAnswer, Offer, Read, Usage, ago};
     use super::{Call, NOW, Reply, hasher};
 
     fn origin() -> Arc<Origin> {
@@ -135,7 +135,7 @@ mod samples {
             ("read", Call::Read(Read { topics, ended: vec![start], bytes_max: 1_000 })),
             ("delete", Call::Delete(deletion(), Stamp::default())),
             ("latest", Call::Latest(vec![(topic("room"), Stamp(11))])),
-            ("key", Call::Key(topic("room"), key_use().key)),
+            ("keys", Call::Keys(vec![(topic("room"), key_use().key)])),
         ]
     }
 
@@ -146,6 +146,8 @@ mod samples {
     pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         let durability = Durability { copied: 6, stored: Some(4) };
         let seen = SeenKey { used: key_use(), durability, is_lost: false };
+        let mut logged = Position::default();
+        logged.set(start(), 12);
         let topics = vec![(topic("room"), 6)];
         let topics = NewerTopics { topics, upto: 12, more: true, floor: 2 };
         let part = |generation, batches| LogPart {
@@ -183,11 +185,10 @@ mod samples {
             ("deleted-logs", Reply::Delete { messages: 2, logs: vec![(start(), 2)], key: None }),
             ("latest-heard", Reply::Latest),
             (
-                "key",
-                Reply::Key(KeyAnswer {
-                    seen: Some(seen),
-                    is_logged: true,
-                    value: (Stamp(11), true),
+                "keys",
+                Reply::Keys(KeysAnswer {
+                    keys: vec![KeyAnswer { seen: Some(seen), value: (Stamp(11), true) }],
+                    logged,
                 }),
             ),
             ("refused", Reply::Refused("why".to_owned())),

@@ -24,7 +24,7 @@ use waxwing_pusher::ChannelKind;
 use waxwing_pusher::api::{ApiError, ApiRequest, Attributes, Event, SignedRequest};
 use waxwing_replicator::Query;
 use waxwing_rights::signatures::SignatureScheme;
-use waxwing_router::{NAMES_BYTES_MAX, pace};
+use waxwing_router::{ExpectedKeys, NAMES_BYTES_MAX, pace};
 
 use super::session::NEWEST;
 use crate::listener::Peer;
@@ -155,6 +155,7 @@ impl PusherApi<'_> {
                 ..error.into()
             })?;
         }
+        let _expected_keys = self.once.map(|key| self.expect_keys(events, key, limits.topic));
         let (mut confirmations, decision) = (Vec::new(), &mut RateDecision::default());
         for (index, Event { name, data, channels, except, .. }) in events.iter().enumerate() {
             let mut messages = Messages::of_event(name, [data.as_bytes()]);
@@ -176,6 +177,16 @@ impl PusherApi<'_> {
         }
         join_all(confirmations).await;
         Ok(())
+    }
+
+    fn expect_keys(&self, events: &[Event], key: OnceKey, topic_max: usize) -> ExpectedKeys {
+        let router = &self.deps.router;
+        let topic =
+            |name: &String| router.hasher().topic(self.auth.namespace(), name, topic_max).ok();
+        let keys = events.iter().enumerate().flat_map(|(index, event)| {
+            event.channels.iter().filter_map(topic).zip(std::iter::repeat(key.numbered(index)))
+        });
+        router.expect_keys(keys, self.auth.subject())
     }
 
     async fn batch(&self, events: &[Event]) -> Result<Value, Refusal> {
