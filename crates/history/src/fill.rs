@@ -108,7 +108,8 @@ pub(super) fn begin_of(missed: &MissedMessages) -> Option<Position> {
 /// The parts of a fill that keep the client from receiving these messages or their repeats later.
 pub(super) fn end_of(missed: &MissedMessages) -> Fill {
     let (position, beyond) = (missed.position.clone(), missed.beyond.clone());
-    Fill { position, beyond, keys: missed.keys.clone(), ..Fill::default() }
+    let (replaced, keys) = (missed.replaced.clone(), missed.keys.clone());
+    Fill { position, beyond, replaced, keys, ..Fill::default() }
 }
 
 #[cfg(test)]

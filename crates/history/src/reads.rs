@@ -136,6 +136,10 @@ impl HistoryService {
                 tokio::time::sleep(RETRY).await;
                 missed = self.read(topic.clone(), wanted.clone(), room).await;
             }
+            // A late answer may have the stamp of a value that an early one lacks.
+            if missed.value.is_some() && missed.batches.is_empty() {
+                missed = self.read(topic.clone(), wanted.clone(), room).await;
+            }
         };
         let _ = tokio::time::timeout(until - self.clock.now(), reading).await;
         missed
@@ -242,7 +246,9 @@ impl HistoryService {
             let mut wanted = steps.raise(&request.wanted);
             wanted.upto.iter_mut().for_each(|upto| upto.receipts.add_all(&receipts));
             let missed = results.entry(wanted).or_insert_with_key(|wanted| {
-                let missed = merge(answers.clone(), wanted);
+                let mut missed = merge(answers.clone(), wanted);
+                let progress = &self.registry.history().progress;
+                missed.replaced = missed.value.map(|value| progress.lock().replaced_by(value));
                 self.registry.learn_keys(&group.topic, &missed.keys, self.clock.unix_ms());
                 Arc::new(missed)
             });

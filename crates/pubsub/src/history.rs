@@ -44,7 +44,7 @@ pub use position::{Position, Since, Start};
 pub use progress::Progress;
 pub use receipts::Receipts;
 pub use rule_log::RuleLog;
-pub use stamp::{Stamp, StampClock};
+pub use stamp::{ReplacedValues, Stamp, StampClock};
 
 /// The node of all starts that are known from the database. Instances can have equal names.
 pub const OTHER_INSTANCE: &str = "waxwing-other-instance";

@@ -122,6 +122,17 @@ scenarios! {
         join ann n2 price:0
         expect ann new",
 
+    /// Ann's node has received neither `old` nor a marker behind it.
+    join_during_cut_skips_old_value_afterwards: "
+        nodes 3
+        publish n0 price:0 old
+        publish n2 price:0 new
+        cut n2
+        join ann n2 price:0
+        heal n2
+        recover 3
+        expect ann !LINK new",
+
     /// The value is behind the last marker of its node.
     join_receives_value_with_its_reply: "
         nodes 3

@@ -28,7 +28,7 @@ use self::evidence::{Evidence, Reader};
 use super::copies::OLD_AFTER;
 use super::log::{NOT_STORED, TopicItems};
 use super::position::{Position, Since, Start};
-use super::stamp::Stamp;
+use super::stamp::{ReplacedValues, Stamp};
 use crate::Batch;
 use crate::once::KeyUse;
 
@@ -148,6 +148,10 @@ pub struct MissedMessages {
     /// For a latest value, the last numbers of the logs above `ReadRange::upto`. The mailbox skips
     /// messages up to them.
     pub beyond: Position,
+    /// The stamp of the latest value, also if that is gone.
+    pub value: Option<Stamp>,
+    /// What that value has replaced. The caller of `merge` sets it.
+    pub replaced: Option<ReplacedValues>,
     /// Further messages follow.
     pub more: bool,
     pub loss: Option<Loss>,
@@ -164,11 +168,14 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let mut losses =
         Vec::from_iter((answers.is_incomplete && wanted.upto.is_none()).then_some(Loss::NoAnswer));
     let (mut wanted, mut beyond) = (Cow::Borrowed(wanted), Position::default());
+    let mut value = None;
     if wanted.since == Since::Latest {
         if let Some(upto) = &mut wanted.to_mut().upto {
             beyond = extend_to_values(upto, &logs);
         }
-        losses.extend(select_value(&mut logs));
+        let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
+        losses.extend(select_value(&mut logs, highest));
+        value = highest.non_zero();
     }
     let (wanted, keys) = (&*wanted, repeats::keys(logs.values(), &wanted));
     let reader = Reader { answers: &answers, wanted };
@@ -197,7 +204,16 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     position.receipts = repeats::find(&mut sources, &keys, wanted);
     let (batches, more) = select(&mut sources, wanted, &mut position);
     debug_assert!(follow(wanted.position(), &batches), "a read repeats or reorders messages");
-    MissedMessages { batches, position, beyond, more, loss, keys: keys.into() }
+    MissedMessages {
+        batches,
+        position,
+        beyond,
+        value,
+        replaced: None,
+        more,
+        loss,
+        keys: keys.into(),
+    }
 }
 
 /// Whether the messages of each start rise, and are new to a client at this position.
@@ -250,11 +266,10 @@ fn extend_to_values(upto: &mut Position, logs: &BTreeMap<Start, LogPart>) -> Pos
 
 /// Removes the messages that precede the highest stamp of the topic. If the message with this stamp
 /// is gone, none is left. That is a loss unless the message was deleted.
-fn select_value(logs: &mut BTreeMap<Start, LogPart>) -> Option<Loss> {
+fn select_value(logs: &mut BTreeMap<Start, LogPart>, highest: Stamp) -> Option<Loss> {
     if injected_bugs::is(InjectedBug::DeletionUncoversValue) {
         return None;
     }
-    let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
     for log in logs.values_mut() {
         log.items.batches.retain(|batch| !batch.precedes(highest));
     }

@@ -34,6 +34,7 @@ use waxwing_base::types::{Time, Topic};
 use super::OTHER_INSTANCE;
 use super::copies::OMITTED_AFTER;
 use super::position::{Position, Start};
+use super::stamp::{ReplacedValues, Stamp};
 
 /// With more subscriptions that a node has missed, all topics count as missed.
 const MISSED_MAX: usize = 10_000;
@@ -81,6 +82,8 @@ struct NodeProgress {
     missed: HashSet<Topic, RandomState>,
     /// Number of reasons for doubt so far.
     doubts: u64,
+    /// The highest stamp that the node has announced. Its confirmed messages have no higher one.
+    stamp: Stamp,
 }
 
 /// What the messages of a batch mean for the subscribers of its topic.
@@ -233,6 +236,18 @@ impl Progress {
         let of_node = self.nodes.entry(node.clone()).or_default();
         of_node.start = of_node.start.max(Some(start));
         self.start(start, node).hear(now);
+    }
+
+    /// The node has announced its highest stamp.
+    pub fn on_stamp(&mut self, node: &Arc<str>, stamp: Stamp) {
+        let node = self.nodes.entry(node.clone()).or_default();
+        node.stamp = node.stamp.max(stamp);
+    }
+
+    /// The messages that are published already, and precede the value with this stamp.
+    pub fn replaced_by(&self, value: Stamp) -> ReplacedValues {
+        let end = |it: &NodeProgress| value.min(Stamp(it.stamp.0.saturating_add(1)));
+        ReplacedValues(self.nodes.iter().map(|(name, it)| (name.clone(), end(it))).collect())
     }
 
     /// The starts whose end this node has not read.

@@ -3,9 +3,12 @@
 //! Invariant: a message has a higher stamp than all stamps that its node had taken or observed
 //! before, and than the node's wall clock.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
+
+use crate::Batch;
 
 /// Bits that count the messages of one millisecond. More messages use those of the next one.
 const COUNTER_BITS: u32 = 16;
@@ -23,6 +26,17 @@ impl Stamp {
     /// `None` for the default.
     pub fn non_zero(self) -> Option<Self> {
         Some(self).filter(|stamp| stamp.0 > 0)
+    }
+}
+
+/// Messages that a new subscriber's latest value has replaced, even if its read has missed them.
+/// Each node has its own limit, because its later messages can have lower stamps than the value.
+#[derive(Debug, Clone)]
+pub struct ReplacedValues(pub(super) Arc<[(Arc<str>, Stamp)]>);
+
+impl ReplacedValues {
+    pub fn has(&self, batch: &Batch) -> bool {
+        self.0.iter().any(|(node, end)| node == batch.origin() && batch.precedes(*end))
     }
 }
 

@@ -37,7 +37,7 @@ use self::difference::Difference;
 use super::queue::QueueState;
 use super::{Mailbox, MailboxEntry, PushOutcome, wake, wake_writer};
 use crate::history::merge::follow;
-use crate::history::{Position, Receipts};
+use crate::history::{Position, Receipts, ReplacedValues};
 use crate::once::KeyUse;
 use crate::{Batch, Gap, GapReason};
 
@@ -47,6 +47,8 @@ pub(super) struct Behind {
     topics: HashMap<Topic, Missing, RandomState>,
     /// The topics in which the client's position differs from that of this node.
     differences: HashMap<Topic, Difference, RandomState>,
+    /// For topics with `latest`, the messages that a fill leaves out.
+    replaced: HashMap<Topic, ReplacedValues, RandomState>,
     /// Whether a task knows of the mailbox and will read for it.
     is_listed: bool,
     /// Number of calls of `begin_join` and `begin_fill`.
@@ -99,6 +101,8 @@ pub struct Fill {
     pub position: Position,
     /// See `MissedMessages::beyond`.
     pub beyond: Position,
+    /// See `MissedMessages::replaced`.
+    pub replaced: Option<ReplacedValues>,
     /// See `MissedMessages::keys`.
     pub keys: Arc<[KeyUse]>,
 }
@@ -142,6 +146,7 @@ impl Mailbox {
         let behind = state.behind.get_or_insert_default();
         behind.begun += 1;
         let number = behind.begun;
+        behind.replaced.remove(topic);
         behind.topics.insert(topic.clone(), Missing::Joining { number, has });
         number
     }
@@ -232,6 +237,7 @@ impl Mailbox {
         let mut state = self.state.lock();
         let missing = state.behind.as_mut().and_then(|behind| {
             behind.differences.remove(topic);
+            behind.replaced.remove(topic);
             behind.topics.remove(topic)
         });
         if let Some(Missing::Filling { later, .. }) = missing {
@@ -251,20 +257,20 @@ pub(super) fn wake_after_change(mut state: MutexGuard<'_, QueueState>) {
 }
 
 impl Fill {
-    /// Drops a value from beyond the hole if the read may have missed an earlier message. The value
+    /// Drops a value from beyond the hole if the read has missed an earlier message. The value
     /// then arrives after that message.
-    fn let_earlier_values_pass(&mut self, later: Option<&[Arc<Batch>]>) {
+    fn let_earlier_values_pass(&mut self, later: &[Arc<Batch>]) {
         let is_unseen =
             |it: &Batch| it.start().is_some_and(|at| self.beyond.get(at) < Some(it.last()));
         if let [value] = &self.batches[..]
             && value.start().is_some()
             && !is_unseen(value)
-            && later
-                .is_none_or(|all| all.iter().any(|it| is_unseen(it) && it.precedes(value.stamp())))
+            && later.iter().any(|it| is_unseen(it) && it.precedes(value.stamp()))
         {
             self.beyond = value.excluded_from(std::mem::take(&mut self.beyond));
             self.position = value.position_before();
             self.batches.clear();
+            self.replaced = None;
         }
     }
 }
@@ -417,7 +423,12 @@ impl QueueState {
         if let Some(later) = &mut later {
             later.retain(|batch| !batch.key_use().is_some_and(is_repeat));
         }
-        fill.let_earlier_values_pass(later.as_deref());
+        fill.let_earlier_values_pass(later.as_deref().unwrap_or_default());
+        if let Some(replaced) = fill.replaced {
+            behind.replaced.insert(topic.clone(), replaced);
+        } else if let Some(replaced) = behind.replaced.get(topic) {
+            fill.batches.retain(|batch| !replaced.has(batch));
+        }
         let mut difference = behind.differences.remove(topic).unwrap_or_default();
         let mut end = filled.upto.clone();
         if fill.reached.is_none() {

@@ -153,7 +153,9 @@ impl Router {
 
     /// Answers the request of a peer's `spread_stamp`.
     pub(crate) fn observe_stamp(&self, peer: &PeerState, ticket: u64, stamp: Stamp) {
-        self.registry.history().stamps.observe(stamp);
+        let history = self.registry.history();
+        history.stamps.observe(stamp);
+        history.progress.lock().on_stamp(&peer.origin, stamp);
         if let Some(up) = &peer.state.lock().out {
             up.source.send(&Control::StampSeen { ticket });
         }
