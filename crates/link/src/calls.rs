@@ -110,6 +110,12 @@ impl Calls {
         let _ = self.handlers[kind as usize].set(handler);
     }
 
+    /// Lets the next call to the peer dial again, because a link has come up. A node that is ready
+    /// must reach its peers, although they have refused it a moment ago.
+    pub(super) fn end_pause(&self, peer: &NodeName) {
+        self.connections.lock().retain(|(name, _), it| name != peer || !it.has_failed());
+    }
+
     fn handler(&self, kind: CallKind) -> Option<&Arc<dyn CallHandler>> {
         self.handlers[kind as usize].get()
     }

@@ -100,6 +100,7 @@ impl LinkReader {
             peer = %link.peer, %incarnation, attempt = epoch.attempt,
             direction = super::monitor::direction_word(direction), "link up"
         );
+        shared.calls.end_pause(&link.peer);
         shared.monitor.up(&link, rtt.clone(), shared.clock.now());
         let is_delivering = AtomicBool::new(false);
         let this = Self { shared, link, writer, rtt, is_delivering, reader_guard };

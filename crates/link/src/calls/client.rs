@@ -51,6 +51,12 @@ enum State {
     Down { why: String, at: Time },
 }
 
+impl PeerConnection {
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(*self.state.borrow(), State::Down { .. })
+    }
+}
+
 /// A body of one message.
 struct Once(Option<Bytes>);
 

@@ -225,6 +225,20 @@ async fn outdated_incarnation_cannot_call() {
 }
 
 #[tokio::test]
+async fn new_link_ends_pause_after_refused_call() {
+    let (a, b) = (Plan::new("a").start().await, Plan::new("b").start().await);
+    b.links.answer_calls(Arc::new(Echo::default()));
+    a.meet(&b);
+    let result = call(&a, "b", b"hello").await;
+    assert!(matches!(result, Err(CallError::NotSent(_))), "{result:?}");
+    b.meet(&a);
+    eventually("the nodes are linked", || a.connected(&b).then_some(())).await;
+    assert_eq!(call(&a, "b", b"hello").await.unwrap(), "a@1:hello");
+    a.stop().await;
+    b.stop().await;
+}
+
+#[tokio::test]
 async fn call_before_handshake_is_unauthenticated() {
     use http_body_util::{BodyExt as _, Full};
     let [a] = answering([Plan::new("a")]).await;
