@@ -132,12 +132,17 @@ impl HistoryService {
             {
                 missed = self.read(topic.clone(), wanted.clone(), room).await;
             }
-            while missed.loss == Some(Loss::NoAnswer) && !is_hopeless() {
-                tokio::time::sleep(RETRY).await;
-                missed = self.read(topic.clone(), wanted.clone(), room).await;
-            }
-            // A late answer may have the stamp of a value that an early one lacks.
-            if missed.value.is_some() && missed.batches.is_empty() {
+            let mut has_searched_value = false;
+            loop {
+                // A late answer may have the stamp of a value that an early one lacks.
+                let lacks_value = missed.value.is_some() && missed.batches.is_empty();
+                if missed.loss == Some(Loss::NoAnswer) && !is_hopeless() {
+                    tokio::time::sleep(RETRY).await;
+                } else if lacks_value && !has_searched_value {
+                    has_searched_value = true;
+                } else {
+                    break;
+                }
                 missed = self.read(topic.clone(), wanted.clone(), room).await;
             }
         };
