@@ -17,7 +17,7 @@ use waxwing_runtime::supervise::Shutdown;
 /// Smaller reads are copied. So a message in a slow mailbox occupies no more memory than it counts
 /// for.
 pub(super) const COPIED_BELOW: usize = 8 << 10;
-/// `with_arrived` adds no message to so many bytes.
+/// `with_arrived` stops appending at this size.
 const JOINED_MAX: usize = 256 << 10;
 
 #[derive(Debug)]

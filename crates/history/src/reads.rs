@@ -132,18 +132,16 @@ impl HistoryService {
             {
                 missed = self.read(topic.clone(), wanted.clone(), room).await;
             }
-            let mut has_searched_value = false;
-            loop {
-                // A late answer may have the stamp of a value that an early one lacks.
-                let lacks_value = missed.value.is_some() && missed.batches.is_empty();
-                if missed.loss == Some(Loss::NoAnswer) && !is_hopeless() {
-                    tokio::time::sleep(RETRY).await;
-                } else if lacks_value && !has_searched_value {
-                    has_searched_value = true;
-                } else {
-                    break;
-                }
+            while missed.loss == Some(Loss::NoAnswer) && !is_hopeless() {
+                tokio::time::sleep(RETRY).await;
                 missed = self.read(topic.clone(), wanted.clone(), room).await;
+            }
+            // A late answer may have the stamp of a value that an early one lacks.
+            if missed.value_stamp.is_some() && missed.batches.is_empty() && missed.loss.is_none() {
+                let again = self.read(topic.clone(), wanted.clone(), room).await;
+                if again.loss.is_none() {
+                    missed = again;
+                }
             }
         };
         let _ = tokio::time::timeout(until - self.clock.now(), reading).await;
@@ -253,7 +251,7 @@ impl HistoryService {
             let missed = results.entry(wanted).or_insert_with_key(|wanted| {
                 let mut missed = merge(answers.clone(), wanted);
                 let progress = &self.registry.history().progress;
-                missed.replaced = missed.value.map(|value| progress.lock().replaced_by(value));
+                missed.replaced = missed.value_stamp.map(|it| progress.lock().replaced_by(it));
                 self.registry.learn_keys(&group.topic, &missed.keys, self.clock.unix_ms());
                 Arc::new(missed)
             });

@@ -110,8 +110,7 @@ impl Calls {
         let _ = self.handlers[kind as usize].set(handler);
     }
 
-    /// Lets the next call to the peer dial again, because a link has come up. A node that is ready
-    /// must reach its peers, although they have refused it a moment ago.
+    /// Ends the pause after a failed dial, so that a ready node reaches a peer whose link is up.
     pub(super) fn end_pause(&self, peer: &NodeName) {
         self.connections.lock().retain(|(name, _), it| name != peer || !it.has_failed());
     }

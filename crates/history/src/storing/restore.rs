@@ -231,16 +231,16 @@ impl HistoryService {
         }
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
         let after = held.map_or(0, |(_, log)| log.upto);
-        if held.is_some() {
-            let tail = self.read_items(store, start, header, after).await?;
-            if tail.is_none_or(|tail| tail.upto == after) {
-                return Ok(());
-            }
-        }
-        // In a tail alone, the earlier messages of a topic would count as evicted.
-        let Some(mut items) = self.read_items(store, start, header, 0).await? else {
+        let Some(mut items) = self.read_items(store, start, header, after).await? else {
             return Ok(());
         };
+        if held.is_some() {
+            if items.upto == after {
+                return Ok(());
+            }
+            // If a deletion emptied a topic in the tail, the peer would evict its earlier messages.
+            items = self.read_items(store, start, header, 0).await?.unwrap_or(items);
+        }
         if store.is_behind() && header.ended_ms.is_none() && held.is_none() {
             // Any topic may have had later messages.
             (items.floor, items.upto) = (LAST_NUMBER, LAST_NUMBER);

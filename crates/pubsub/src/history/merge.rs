@@ -148,9 +148,9 @@ pub struct MissedMessages {
     /// For a latest value, the last numbers of the logs above `ReadRange::upto`. The mailbox skips
     /// messages up to them.
     pub beyond: Position,
-    /// The stamp of the latest value, also if that is gone.
-    pub value: Option<Stamp>,
-    /// What that value has replaced. The caller of `merge` sets it.
+    /// The stamp of the latest value, even if the value is gone.
+    pub value_stamp: Option<Stamp>,
+    /// The messages that the value has replaced. The caller of `merge` sets it.
     pub replaced: Option<ReplacedValues>,
     /// Further messages follow.
     pub more: bool,
@@ -168,14 +168,14 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let mut losses =
         Vec::from_iter((answers.is_incomplete && wanted.upto.is_none()).then_some(Loss::NoAnswer));
     let (mut wanted, mut beyond) = (Cow::Borrowed(wanted), Position::default());
-    let mut value = None;
+    let mut value_stamp = None;
     if wanted.since == Since::Latest {
         if let Some(upto) = &mut wanted.to_mut().upto {
             beyond = extend_to_values(upto, &logs);
         }
         let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
         losses.extend(select_value(&mut logs, highest));
-        value = highest.non_zero();
+        value_stamp = highest.non_zero();
     }
     let (wanted, keys) = (&*wanted, repeats::keys(logs.values(), &wanted));
     let reader = Reader { answers: &answers, wanted };
@@ -208,7 +208,7 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
         batches,
         position,
         beyond,
-        value,
+        value_stamp,
         replaced: None,
         more,
         loss,

@@ -244,10 +244,12 @@ impl Progress {
         node.stamp = node.stamp.max(stamp);
     }
 
-    /// The messages that are published already, and precede the value with this stamp.
+    /// The messages that nodes have announced, and that precede the value with this stamp.
     pub fn replaced_by(&self, value: Stamp) -> ReplacedValues {
-        let end = |it: &NodeProgress| value.min(Stamp(it.stamp.0.saturating_add(1)));
-        ReplacedValues(self.nodes.iter().map(|(name, it)| (name.clone(), end(it))).collect())
+        let limit = |(name, it): (&Arc<str>, &NodeProgress)| {
+            Some((name.clone(), it.start?, value.min(Stamp(it.stamp.0.saturating_add(1)))))
+        };
+        ReplacedValues(self.nodes.iter().filter_map(limit).collect())
     }
 
     /// The starts whose end this node has not read.

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
 
+use super::position::Start;
 use crate::Batch;
 
 /// Bits that count the messages of one millisecond. More messages use those of the next one.
@@ -30,13 +31,16 @@ impl Stamp {
 }
 
 /// Messages that a new subscriber's latest value has replaced, even if its read has missed them.
-/// Each node has its own limit, because its later messages can have lower stamps than the value.
+/// Each node has a last start and a limit for stamps, because a node's later messages can have
+/// lower stamps than the value.
 #[derive(Debug, Clone)]
-pub struct ReplacedValues(pub(super) Arc<[(Arc<str>, Stamp)]>);
+pub struct ReplacedValues(pub(super) Arc<[(Arc<str>, Start, Stamp)]>);
 
 impl ReplacedValues {
     pub fn has(&self, batch: &Batch) -> bool {
-        self.0.iter().any(|(node, end)| node == batch.origin() && batch.precedes(*end))
+        self.0.iter().any(|(node, last, limit)| {
+            node == batch.origin() && batch.start() <= Some(*last) && batch.precedes(*limit)
+        })
     }
 }
 

@@ -270,7 +270,6 @@ impl Fill {
             self.beyond = value.excluded_from(std::mem::take(&mut self.beyond));
             self.position = value.position_before();
             self.batches.clear();
-            self.replaced = None;
         }
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::*;
-use crate::history::log::tests::{origin, rules_for_all, topic};
+use crate::history::log::tests::{batch, origin, rules_for_all, topic};
 
 const TOPICS: usize = 3;
 const NODES: usize = 2;
@@ -360,5 +360,22 @@ fn position_omits_start_by_age_of_its_topic() {
     for (ago, expected) in [(OMITTED_AFTER + age, [1, 1]), (OMITTED_AFTER + 2 * age, [0, 1])] {
         progress.set_ages(rules.clone(), Time::ZERO + ago);
         assert_eq!([&short, &other].map(|topic| progress.position(topic).iter().len()), expected);
+    }
+}
+
+/// Start 1 has announced the stamp 5.
+#[test]
+fn value_replaces_only_announced_messages() {
+    let (mut progress, first) = (Progress::default(), origin(1));
+    progress.hear_of(first.start(), &first.name, Time::ZERO);
+    progress.on_stamp(&first.name, Stamp(5));
+    for (value, incarnation, stamp, is_replaced) in
+        [(9, 1, 5, true), (9, 1, 6, false), (4, 1, 3, true), (4, 1, 4, false), (9, 2, 3, false)]
+    {
+        let origin = origin(incarnation);
+        let message = batch(&origin, &topic("default", "price"), (1, 1), 0, 1)
+            .with_stamped_history(origin.start(), Some(Stamp(stamp)));
+        let found = progress.replaced_by(Stamp(value)).has(&message);
+        assert_eq!(found, is_replaced, "value {value}, start {incarnation}, stamp {stamp}");
     }
 }
