@@ -184,6 +184,23 @@ scenarios! {
         join ann n2 log:0
         expect ann created paid shipped",
 
+    /// `n1` has announced its value long before `n0` restores the earlier one.
+    restored_value_leaves_after_its_age: "
+        nodes 2 with disks
+        publish n1 price:1 other
+        drain n1
+        recover 1
+        publish n0 price:0 old
+        kill n0
+        start n1
+        wait 8000
+        send n1 price:0 new
+        wait 10000
+        start n0
+        recover 2
+        wait 15000
+        read n0 price:0 new",
+
     /// The copy on the disk of `n2` is longer than that of `n1`, by the deleted message.
     missed_deletion_spares_earlier_messages: "
         nodes 3 with disks

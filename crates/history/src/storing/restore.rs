@@ -326,6 +326,8 @@ impl HistoryService {
             return;
         }
         history.copies.lock().set_found(start);
+        // The restored messages have missed the stamps that supersede them.
+        self.latest.begin_again();
         let ages = self.storing.rules.lock().0.ages();
         if ages.is_some_and(|(_, longest)| self.clock.now().since(ended_at) < longest) {
             history.copies.lock().set_elsewhere(start, node, ended_at);
