@@ -73,7 +73,11 @@ impl HistoryService {
         } else if self.is_returning(end) {
             None
         } else {
-            let found = self.find_copy(end.start, end.upto).await;
+            let found = match self.find_copy(end.start, end.upto).await {
+                // The copy may have moved to another node during the search.
+                CopyLookup::Lost => self.find_copy(end.start, end.upto).await,
+                found => found,
+            };
             // A live node has started again.
             let is_gone = || live.contains(&end.node) || self.links().is_gone(&end.node);
             if matches!(found, CopyLookup::Lost) && !is_gone() {
