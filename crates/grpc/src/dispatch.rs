@@ -136,8 +136,11 @@ async fn process_requests(
     pending: &mut Pending,
 ) -> Result<std::convert::Infallible, StreamEnd> {
     let mut budget = YieldBudget::new(deps.clock);
-    let mut expected_keys = None;
+    let (mut expected_keys, mut read_error) = (None, None::<Box<ReadError>>);
     loop {
+        if let Some(error) = read_error.take() {
+            return Err((*error).into());
+        }
         let limits = pending.attachment.limits();
         let has_looked_up = expected_keys.take().is_some();
         let frames = match request_reader.left.take() {
@@ -146,7 +149,9 @@ async fn process_requests(
                 match budget.next(pending.wait(request_reader.reader.read(limits.frame))).await?? {
                     // The publishes that have arrived during a lookup share the next one.
                     Some(frames) if has_looked_up => {
-                        request_reader.reader.with_arrived(frames, limits.frame)
+                        let (all, error) = request_reader.reader.with_arrived(frames, limits.frame);
+                        read_error = error;
+                        all
                     }
                     Some(frames) => frames,
                     None => {
@@ -186,7 +191,7 @@ async fn process_requests(
                     {
                         let keys = once((run.topic.clone(), key)).chain(requests.remaining_keys());
                         let user = pending.attachment.auth().subject();
-                        expected_keys = Some(deps.router.expect_keys(keys, user));
+                        expected_keys = Some(Box::new(deps.router.expect_keys(keys, user)));
                     }
                     match deps.router.split_by_history(&run.topic, &run.messages) {
                         None => publish(deps, pending, run, now).await?,

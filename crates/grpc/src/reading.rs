@@ -27,8 +27,6 @@ pub(super) struct FrameReader {
     tail: BytesMut,
     held_tail: Holding,
     connection: Shutdown,
-    /// The end of the stream, if `with_arrived` has reached it.
-    end: Option<Result<(), ReadError>>,
 }
 
 /// Why the rest of the stream is unusable.
@@ -51,7 +49,7 @@ pub(super) enum ReadError {
 
 impl FrameReader {
     pub(super) fn new(body: Body, connection: Shutdown) -> Self {
-        Self { body, tail: BytesMut::new(), held_tail: Holding::default(), connection, end: None }
+        Self { body, tail: BytesMut::new(), held_tail: Holding::default(), connection }
     }
 
     /// Whether the client has closed its side, and all its messages are read.
@@ -62,9 +60,6 @@ impl FrameReader {
     /// Returns one or more complete messages with their prefixes, or `None` if the client has
     /// closed its side. The future can be dropped at any `await`.
     pub(super) async fn read(&mut self, frame_max: usize) -> Result<Option<Bytes>, ReadError> {
-        if let Some(end) = &self.end {
-            return end.clone().map(|()| None);
-        }
         loop {
             if !self.tail.is_empty() && self.connection.is_cancelled() {
                 return Err(ReadError::Broken);
@@ -93,17 +88,27 @@ impl FrameReader {
         }
     }
 
-    /// Appends the messages that have arrived to those of the last read. Does not wait.
-    pub(super) fn with_arrived(&mut self, messages: Bytes, frame_max: usize) -> Bytes {
+    /// Appends the messages that have arrived to those of the last read. Does not wait. Also
+    /// returns the error that follows them, in a box to keep the task of a session small.
+    pub(super) fn with_arrived(
+        &mut self,
+        messages: Bytes,
+        frame_max: usize,
+    ) -> (Bytes, Option<Box<ReadError>>) {
         let mut all = BytesMut::from(messages);
-        while all.len() < JOINED_MAX && self.end.is_none() {
+        while all.len() < JOINED_MAX {
             match self.read(frame_max).now_or_never() {
                 Some(Ok(Some(more))) => all.extend_from_slice(&more),
-                Some(end) => self.end = Some(end.map(drop)),
+                Some(Err(error)) => return (all.freeze(), Some(Box::new(error))),
+                Some(Ok(None)) => {
+                    // A body must not be polled after its end.
+                    self.body = Body::empty();
+                    break;
+                }
                 None => break,
             }
         }
-        all.freeze()
+        (all.freeze(), None)
     }
 
     /// Reads to the end of the stream. Meanwhile, the memory budget counts `held` more bytes.
@@ -195,8 +200,8 @@ mod tests {
         let all = messages(&[3, 4, 5]);
         let mut reader = reader(split(all.slice(..20), &[8, 4]));
         let first = reader.read(100).await.unwrap().unwrap();
-        assert_eq!(reader.with_arrived(first, 100), all[..17]);
-        assert_eq!(reader.read(100).await, Err(ReadError::Cut));
+        let expected = (all.slice(..17), Some(Box::new(ReadError::Cut)));
+        assert_eq!(reader.with_arrived(first, 100), expected);
     }
 
     #[tokio::main(flavor = "current_thread")]
