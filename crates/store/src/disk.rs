@@ -21,6 +21,8 @@ use waxwing_runtime::log;
 use crate::{Changes, Key, Store};
 
 const FILE: &str = "history.redb";
+/// The file has this name until it is complete. After a crash, it would look damaged.
+const NEW_FILE: &str = "history.new";
 const DAMAGED_FILE: &str = "history.redb.damaged";
 /// An empty file, which a full disk usually still takes. See `Store::is_behind`.
 const BEHIND_FILE: &str = "history.behind";
@@ -68,13 +70,25 @@ impl DiskStore {
 
 impl Disk {
     fn open(&self) -> Result<Database, Error> {
-        let mut options = OpenOptions::new();
-        let file =
-            options.read(true).write(true).create(true).mode(0o600).open(self.dir.join(FILE))?;
+        let (path, new) = (self.dir.join(FILE), self.dir.join(NEW_FILE));
+        if !path.try_exists()? {
+            drop(self.open_file(&new, true)?);
+            fs::rename(&new, &path)?;
+        }
         File::open(&self.dir)?.sync_all()?;
+        self.open_file(&path, false)
+    }
+
+    fn open_file(&self, path: &Path, is_new: bool) -> Result<Database, Error> {
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(is_new).truncate(is_new).mode(0o600);
+        let file = options.open(path)?;
         let mut builder = Database::builder();
         builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
-        Ok(builder.create_with_backend(FileBackend::new(file)?)?)
+        let backend = FileBackend::new(file)?;
+        #[cfg(test)]
+        let backend = tests::Killed(backend, self.dir.clone());
+        Ok(builder.create_with_backend(backend)?)
     }
 
     /// Moves a damaged file aside, and repeats the work with an empty one. Later damage is an error
@@ -182,63 +196,4 @@ impl Store for DiskStore {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Section;
-
-    const VALUE: &[u8] = b"a stored message";
-
-    fn key(number: u8) -> Key {
-        Section::Items.key(&[&[number]])
-    }
-
-    async fn filled() -> tempfile::TempDir {
-        let dir = tempfile::tempdir().unwrap();
-        let rows = (0..5).map(|number| (key(number), Some(VALUE.to_vec()))).collect();
-        DiskStore::new(dir.path())
-            .write(Arc::new(Changes { rows, cleared: vec![] }))
-            .await
-            .unwrap();
-        dir
-    }
-
-    #[tokio::test]
-    async fn write_clears_ranges_before_it_adds_rows() {
-        let dir = filled().await;
-        let (store, rows) =
-            (DiskStore::new(dir.path()), vec![(key(1), Some(vec![])), (key(4), None)]);
-        store.write(Arc::new(Changes { cleared: vec![key(0)..key(3)], rows })).await.unwrap();
-        let expected = [(key(1), vec![]), (key(3), VALUE.to_vec())];
-        assert_eq!(store.read(Section::Items.all()).await.unwrap(), expected);
-    }
-
-    #[tokio::test]
-    async fn read_creates_no_file() {
-        let dir = tempfile::tempdir().unwrap();
-        assert_eq!(DiskStore::new(dir.path()).read(Section::Items.all()).await, Ok(vec![]));
-        assert!(!dir.path().join(FILE).exists());
-    }
-
-    #[tokio::test]
-    async fn damaged_file_is_kept_aside() {
-        let damages: [fn(&mut Vec<u8>); 4] = [
-            |bytes| bytes.truncate(bytes.len() / 2),
-            |bytes| bytes.truncate(20),
-            |bytes| bytes.fill(7),
-            |bytes| {
-                while let Some(at) = bytes.windows(VALUE.len()).position(|it| it == VALUE) {
-                    bytes[at] ^= 1;
-                }
-            },
-        ];
-        for (case, damage) in damages.into_iter().enumerate() {
-            let dir = filled().await;
-            let mut bytes = fs::read(dir.path().join(FILE)).unwrap();
-            damage(&mut bytes);
-            fs::write(dir.path().join(FILE), bytes).unwrap();
-            let store = DiskStore::new(dir.path());
-            assert_eq!(store.read(Section::Items.all()).await, Ok(vec![]), "{case}");
-            assert!(store.damage().is_some() && dir.path().join(DAMAGED_FILE).exists(), "{case}");
-        }
-    }
-}
+mod tests;

@@ -155,6 +155,10 @@ impl Disk {
         &self,
         write: impl FnOnce(&WriteTransaction) -> Result<T, StoreIoError> + Send + 'static,
     ) -> Result<T, StoreIoError> {
+        // A simulated disk hangs while this file exists.
+        while injected_bugs::is_simulated() && self.path.with_extension("hangs").exists() {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
         self.run(move |this| this.write_now(write)).await
     }
 
@@ -184,15 +188,9 @@ fn open_failed(path: &Path, error: &io::Error) -> StoreError {
     StoreError::Open { path: path.to_owned(), why: error.to_string() }
 }
 
-/// Start of a redb file in format 3: a magic number, flags, and two slots with one transaction
-/// number each.
+/// Start of a redb file in format 3: a magic number, flags, and two slots for transactions.
 const HEADER_LEN: usize = 320;
 const HEADER_MAGIC: &[u8; 9] = b"redb\x1a\x0a\xa9\x0d\x0a";
-const FLAGS_AT: usize = 9;
-const SECOND_IS_PRIMARY: u8 = 1;
-const NOT_CLOSED: u8 = 2;
-const SLOTS_AT: [usize; 2] = [64, 192];
-const NUMBER_AT: usize = 104;
 
 #[derive(Debug, PartialEq, Eq)]
 enum BadHeader {
@@ -200,9 +198,9 @@ enum BadHeader {
     Corrupt(&'static str),
 }
 
-/// Checks the flag that selects the valid slot, because redb trusts it. In a closed file it must
-/// name the later transaction. In a file that was not closed, a flipped flag looks like a crash
-/// just before the flag was written.
+/// The flag that selects the valid slot may have any value. While redb opens a file, it marks the
+/// file as closed with the older slot selected. In a closed file both slots have the same records,
+/// because redb closes it with a transaction of its own.
 fn validate_header(header: &[u8]) -> Result<(), BadHeader> {
     // The file gets its name only when it is complete, so an empty one has lost its content.
     if header.iter().all(|byte| *byte == 0) {
@@ -211,20 +209,8 @@ fn validate_header(header: &[u8]) -> Result<(), BadHeader> {
     if !header.starts_with(HEADER_MAGIC) {
         return Err(BadHeader::Foreign);
     }
-    let (Some(flags), Some(first), Some(second)) =
-        (header.get(FLAGS_AT), number(header, SLOTS_AT[0]), number(header, SLOTS_AT[1]))
-    else {
+    if header.len() < HEADER_LEN {
         return Err(BadHeader::Corrupt("it ends in its header"));
-    };
-    let (primary, other) =
-        if flags & SECOND_IS_PRIMARY == 0 { (first, second) } else { (second, first) };
-    if flags & NOT_CLOSED == 0 && primary < other {
-        return Err(BadHeader::Corrupt("its header names the older of two transactions"));
     }
     Ok(())
-}
-
-fn number(header: &[u8], slot: usize) -> Option<u64> {
-    let bytes = header.get(slot + NUMBER_AT..slot + NUMBER_AT + 8)?;
-    Some(u64::from_le_bytes(bytes.try_into().ok()?))
 }

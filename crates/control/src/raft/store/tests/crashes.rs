@@ -6,11 +6,13 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 
 use super::super::disk::Disk;
-use super::super::{Changed, Store, StoreError, records};
+use super::super::{Changed, FILE, Store, StoreError, records};
 use super::faulty::Faulty;
+use super::released::released_files;
 use super::{
     Expected, StoreStep, TestMember, cluster, contents_of, position, steps_with_installations,
 };
+use crate::model::GroupId;
 
 fn store_on(disk: &Faulty) -> Result<Store, StoreError> {
     Store::load_or_create(Disk::on(disk.clone())?, &cluster(), 1)
@@ -74,6 +76,61 @@ async fn power_cuts_lose_no_acknowledged_write() {
         for ops in 0..=total {
             crash_after(ops, seed).await;
         }
+    }
+}
+
+/// Stops the opening and closing of this file at each write and flush, by a kill and by a power
+/// cut. The next start must find the same content each time.
+fn stop_opening_and_closing(image: &[u8], what: &str) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join(FILE);
+    let load = |disk: &Disk| disk.read_now(records::load).unwrap().map(|it| format!("{it:?}"));
+    let content = |image: Vec<u8>, ops: u64| {
+        std::fs::write(&path, image).unwrap();
+        load(&Disk::open(&path).unwrap_or_else(|error| panic!("{what}, operation {ops}: {error}")))
+    };
+    let (expected, mut rng) = (content(image.to_vec(), 0), SmallRng::seed_from_u64(1));
+    for ops in 0.. {
+        let disk = Faulty::failing_after(ops);
+        disk.refill(image.to_vec());
+        drop(Disk::on(disk.clone()));
+        for image in [disk.image(), disk.after_power_cut(|| rng.random())] {
+            assert!(content(image, ops) == expected, "{what}, operation {ops}");
+        }
+        if disk.ops() <= ops {
+            assert!(ops > 5 && expected.is_some(), "{what} has only {ops} operations");
+            return;
+        }
+    }
+}
+
+#[tokio::test]
+async fn stop_while_opening_or_closing_loses_nothing() {
+    let disk = Faulty::default();
+    let mut member = TestMember::of(store_on(&disk).unwrap());
+    for step in steps_with_installations() {
+        assert!(member.perform(&step).await);
+    }
+    let (killed, join) =
+        (disk.image(), |disk: &Faulty| store_on(disk).ok()?.join(GroupId([9; 16])).ok());
+    drop(member);
+    stop_opening_and_closing(&disk.image(), "a closed file");
+    for ops in 0.. {
+        let disk = Faulty::failing_after(ops);
+        disk.refill(killed.clone());
+        let has_written = join(&disk).is_some();
+        stop_opening_and_closing(&disk.image(), &format!("a file after {ops} operations"));
+        if has_written {
+            break;
+        }
+    }
+}
+
+#[test]
+fn stop_while_opening_released_file_loses_nothing() {
+    for file in released_files() {
+        let image = zstd::decode_all(&*std::fs::read(&file).unwrap()).unwrap();
+        stop_opening_and_closing(&image, &file.display().to_string());
     }
 }
 

@@ -41,7 +41,8 @@ async fn flipped_bit_is_detected_or_has_no_effect() {
     let used =
         image.chunks(4_096).enumerate().filter(|(_, page)| page.iter().any(|byte| *byte != 0));
     // Each byte of the header, and four bytes of every other used page.
-    let mut places: Vec<usize> = (0..320).collect();
+    // Byte 9 has the flags, so each of its bits takes a turn.
+    let mut places: Vec<usize> = (0..320).chain([9; 8]).collect();
     for (page, _) in used.skip(1) {
         places.extend((0..4).map(|part| page * 4_096 + part * 1_024 + page * 37 % 1_024));
     }
@@ -108,15 +109,12 @@ async fn foreign_files_are_refused_and_not_changed() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join(FILE);
     let (image, _) = written(true).await;
-    let mut older_primary = image.clone();
-    older_primary[9] ^= 1;
     let cut = image[..image.len() / 2].to_vec();
     for (bytes, expected) in [
         (b"SQLite format 3\0".to_vec(), "not a control store"),
         (vec![b'x'; 10_000], "not a control store"),
         (image[..100].to_vec(), "corrupt"),
         (cut, "corrupt"),
-        (older_primary, "corrupt"),
     ] {
         fs::write(&path, &bytes).unwrap();
         let error = open(&path).unwrap_err().to_string();

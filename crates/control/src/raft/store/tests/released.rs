@@ -16,7 +16,7 @@ const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
 const SNAPSHOT: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("snapshot");
 
 /// The packed files of all nodes of all releases.
-fn released_files() -> Vec<PathBuf> {
+pub(super) fn released_files() -> Vec<PathBuf> {
     let releases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testdata/released");
     let releases = fs::read_dir(releases).unwrap().map(|entry| entry.unwrap().path());
     let data = releases.filter(|path| path.is_dir()).map(|release| release.join("data"));
