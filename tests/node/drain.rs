@@ -32,6 +32,24 @@ async fn drain_reports_all_steps() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscribes_beside_draining_node_get_no_gap() {
+    let mut cluster = Cluster::start(&["a", "b"]).await;
+    let (a, b) = (cluster.node("a"), cluster.take("b").handle());
+    let (client, _events) = cluster.client("a").await;
+    let subscribing = async {
+        let mut number = 0;
+        while a.membership().members().iter().count() > 1 {
+            number += 1;
+            client.subscribe([format!("room:{number}")], [""; 0]).await.unwrap();
+            a.clock().next_tick(Duration::from_millis(20)).await;
+        }
+    };
+    within("the node drains", async { tokio::join!(subscribing, b.drain(GRACE)) }).await;
+    within("the node stops", b.ended()).await;
+    assert_eq!(a.status().report().pubsub.gaps_total, 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_leave_draining_node_without_gap() {
     let mut cluster = Cluster::start(&["a", "b", "c"]).await;
     let (subscriber, mut events) = cluster.subscriber("b", "room").await;

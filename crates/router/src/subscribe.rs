@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::types::{NodeName, Pattern, SessionId, Topic};
+use waxwing_membership::MemberState;
 use waxwing_pubsub::interest::Subject;
 use waxwing_pubsub::mailbox::Unanswered;
 use waxwing_pubsub::{Copies, Mailbox, Subscriptions};
@@ -66,7 +67,7 @@ pub struct Confirmed {
     /// Members whose publishes reach the subscription, including this node.
     pub confirmed: u32,
     pub members: u32,
-    /// Live members that have not confirmed.
+    /// Live members that have not confirmed, and leaving ones that still have their link.
     pub missing: Vec<NodeName>,
     /// Members that are down and have not confirmed. Subscribers do not wait for them.
     pub absent: Vec<NodeName>,
@@ -89,9 +90,12 @@ impl Router {
             };
             let Some(peer) = peer else { continue };
             let state = peer.state.lock();
+            // A leaving member confirms at once, and a late confirmation would cause a gap.
+            let can_confirm =
+                live || member.state == MemberState::Leaving && state.inward.is_some();
             if state.has_applied(member.incarnation, version) {
                 confirmed.confirmed += u32::from(live);
-            } else if !live {
+            } else if !can_confirm {
                 confirmed.absent.push(member.name.clone());
             } else {
                 confirmed.missing.push(member.name.clone());
