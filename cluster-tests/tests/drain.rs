@@ -137,7 +137,8 @@ async fn drain_ends_after_grace_period() {
     let cluster = Cluster::start(2, Options::default()).await;
     let _client = cluster.client(0, "stays").await;
     let output = cluster.cli(1, &["drain", "a", "--grace", "1s", "--wait"]).await;
-    let _ = output.expect_code(0);
+    let output = output.expect_code(0);
+    assert!(output.stderr.contains("a: clients: 1 must move"), "{output:?}");
     let (status, _) = cluster.node(0).exit(Duration::from_secs(10)).await.unwrap();
     assert_eq!(status.code(), Some(0), "{status}");
 }

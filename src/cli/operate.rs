@@ -123,7 +123,7 @@ pub(super) async fn drain(args: DrainArgs, globals: &Globals) -> anyhow::Result<
                 if globals.wants_json() {
                     json(&object!(step: step, detail, done))?;
                 } else {
-                    print_notice(globals, &format!("{name}: {} {}", step.step, step.detail));
+                    print_notice(globals, &format!("{name}: {}: {}", step.step, step.detail));
                 }
                 leaves |= matches!(step.step.as_str(), "leave" | "close");
                 if !args.wait {
