@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use cluster_tests::in_process::{Cluster, publish};
+use cluster_tests::browser::Browser;
+use cluster_tests::in_process::{Cluster, metrics, publish};
 use cluster_tests::wait::within;
 use futures_util::StreamExt as _;
 use waxwing_base::types::Namespace;
@@ -156,4 +157,21 @@ async fn document_shows_busy_topics_of_its_view() {
     let document = of_shop.next().await.expect("the node runs");
     assert_eq!((&*document.namespace, document.now.connections), ("shop", 0));
     assert_eq!((document.topics, document.now.delivered), (vec![], None));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deliveries_count_under_their_front() {
+    let cluster = Cluster::of([crate::web::config("a")]).await;
+    let node = cluster.node("a");
+    let mut page = Browser::connect(&node, &crate::web::token("ann")).await;
+    page.join("room").await;
+    let (client, _events) = cluster.subscriber("a", "other").await;
+    for topic in ["room", "room", "other"] {
+        publish(&client, topic, "{}").await;
+    }
+    let page = metrics(&node).await.0;
+    for (front, count) in [("web", 2), ("grpc", 1), ("http", 0)] {
+        let line = format!("waxwing_messages_delivered_total{{front=\"{front}\"}} {count}");
+        assert!(page.lines().any(|it| it == line), "{line}\n{page}");
+    }
 }

@@ -16,7 +16,7 @@
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -47,8 +47,9 @@ mod unanswered;
 pub struct Mailbox {
     id: u64,
     session: SessionId,
-    each_match: bool,
-    is_of_page: bool,
+    kind: Kind,
+    /// A `Front`.
+    front: AtomicU8,
     is_member: AtomicBool,
     has_topics: AtomicBool,
     place: AtomicU32,
@@ -59,6 +60,22 @@ pub struct Mailbox {
     /// several steps, and the lock is free between them.
     pub subscriptions: Mutex<Subscriptions>,
     state: Mutex<QueueState>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Kind {
+    Plain,
+    Page,
+    EachMatch,
+}
+
+/// The front whose label counts a mailbox's messages.
+#[derive(Debug, Clone, Copy)]
+pub enum Front {
+    /// gRPC or Redis.
+    Other,
+    Web,
+    Http,
 }
 
 /// Reason why a mailbox accepts no more entries.
@@ -122,8 +139,8 @@ impl Mailbox {
         Self {
             id,
             session,
-            each_match: false,
-            is_of_page: false,
+            kind: Kind::Plain,
+            front: AtomicU8::new(Front::Other as u8),
             is_member: AtomicBool::new(false),
             has_topics: AtomicBool::new(false),
             place: AtomicU32::new(0),
@@ -138,13 +155,14 @@ impl Mailbox {
             Copies::One => Self::new(id, session, limit),
             Copies::OneWithin(own_limit) => {
                 let mut mailbox = Self::new(id, session, own_limit);
-                mailbox.is_of_page = true;
+                mailbox.kind = Kind::Page;
+                mailbox.set_front(Front::Web);
                 mailbox.state.get_mut().accepts_large = true;
                 mailbox
             }
             Copies::EachMatch { hard, soft, soft_for } => {
                 let mut mailbox = Self::new(id, session, hard);
-                mailbox.each_match = true;
+                mailbox.kind = Kind::EachMatch;
                 let state = mailbox.state.get_mut();
                 state.soft_limit = NonZeroUsize::new(soft.max(1));
                 let soft_for_ms = soft_for.as_nanos().div_ceil(1_000_000);
@@ -183,7 +201,7 @@ impl Mailbox {
 
     /// Whether the mailbox uses `Copies::EachMatch`.
     pub fn wants_each_match(&self) -> bool {
-        self.each_match
+        matches!(self.kind, Kind::EachMatch)
     }
 
     /// Records that the mailbox subscribes to a topic by its name.
@@ -296,7 +314,15 @@ impl Mailbox {
     }
 
     pub const fn is_of_page(&self) -> bool {
-        self.is_of_page
+        matches!(self.kind, Kind::Page)
+    }
+
+    pub fn set_front(&self, front: Front) {
+        self.front.store(front as u8, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_of(&self, front: Front) -> bool {
+        self.front.load(Ordering::Relaxed) == front as u8
     }
 
     pub fn is_closed(&self) -> bool {

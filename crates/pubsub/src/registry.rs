@@ -63,6 +63,9 @@ type Stripe = HashMap<Topic, TopicEntry, foldhash::fast::RandomState>;
 pub struct Delivery {
     /// Copies put into mailboxes of this node: one for each attachment, or one for each match.
     pub mailboxes: u64,
+    /// Copies for the web and HTTP fronts that the registry has not counted yet.
+    to_web: u32,
+    to_http: u32,
     /// Result for each send queue, in the order of `Targets`.
     pub send_queues: SmallVec<[PushOutcome; 8]>,
     /// A mailbox that is over half full and makes progress. Publishers should wait for it.
@@ -87,6 +90,8 @@ pub struct Registry {
     delivered: AtomicU64,
     /// Included in `delivered`.
     delivered_each_match: AtomicU64,
+    delivered_to_web: AtomicU64,
+    delivered_to_http: AtomicU64,
     dropped: AtomicU64,
     meters: Meters,
     history: History,
@@ -116,6 +121,8 @@ impl Registry {
             subscriptions: AtomicU64::new(0),
             delivered: AtomicU64::new(0),
             delivered_each_match: AtomicU64::new(0),
+            delivered_to_web: AtomicU64::new(0),
+            delivered_to_http: AtomicU64::new(0),
             dropped: AtomicU64::new(0),
             meters: Meters::default(),
             history: History::new(start),

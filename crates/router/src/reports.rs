@@ -37,6 +37,8 @@ pub struct RouterReport {
     pub delivered: u64,
     /// The part of `delivered` that went to subscribers with a copy for each match.
     pub delivered_each_match: u64,
+    pub delivered_to_web: u64,
+    pub delivered_to_http: u64,
     /// Messages sent to peers, counted once for each peer.
     pub forwarded: u64,
     pub dropped: u64,
@@ -221,6 +223,8 @@ impl RouterHandle {
             published: self.0.published.load(Ordering::Relaxed),
             delivered: counts.delivered,
             delivered_each_match: counts.delivered_each_match,
+            delivered_to_web: counts.delivered_to_web,
+            delivered_to_http: counts.delivered_to_http,
             forwarded: self.0.peers.forwarded(),
             dropped: counts.dropped + groups.dropped,
             fullest_send_queue: self

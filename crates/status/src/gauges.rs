@@ -101,7 +101,10 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     counter!(names::MESSAGES_PUBLISHED, "front" => "web").absolute(by_web);
     counter!(names::MESSAGES_PUBLISHED, "front" => "grpc").absolute(by_grpc);
     let to_redis = inputs.router.delivered_each_match;
-    let to_grpc = report.pubsub.delivered_total.saturating_sub(to_redis);
+    let (to_web, to_http) = (inputs.router.delivered_to_web, inputs.router.delivered_to_http);
+    let to_grpc = report.pubsub.delivered_total.saturating_sub(to_redis + to_web + to_http);
+    counter!(names::MESSAGES_DELIVERED, "front" => "web").absolute(to_web);
+    counter!(names::MESSAGES_DELIVERED, "front" => "http").absolute(to_http);
     counter!(names::MESSAGES_DELIVERED, "front" => "redis").absolute(to_redis);
     counter!(names::MESSAGES_DELIVERED, "front" => "grpc").absolute(to_grpc);
     counter!(names::MESSAGES_DROPPED, "reason" => "slow_subscriber")

@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use tokio::sync::Notify;
 use waxwing_base::types::{SessionId, Topic};
+use waxwing_pubsub::mailbox::Front;
 use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_pubsub::{Batch, Copies, Mailbox};
 use waxwing_replicator::{Update, WatchId, Watcher, Watching};
@@ -57,6 +58,7 @@ impl Broker {
         let usage = auth.usage().cloned();
         usage.iter().try_for_each(|usage| usage.subscribe(Some(&topic)))?;
         let (mailbox, inactive) = subscribe(&shared, std::slice::from_ref(&topic));
+        mailbox.set_front(Front::Web);
         let inactive = Some(inactive);
         let presence = Arc::<PresenceSignal>::default();
         let watch = shared.replicator.watch(&topic, Watching::default(), presence.clone());

@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use waxwing_base::types::{ResumeToken, SessionId};
 use waxwing_pubsub::Copies;
+use waxwing_pubsub::mailbox::Front;
 use waxwing_router::{PageLookup, SessionKnown};
 
 use crate::sessions::attachment::Attachment;
@@ -220,6 +221,11 @@ impl Broker {
         });
         let Hello { session, attachment, .. } = hello;
         let mailbox = shared.router.open_mailbox(session, copies);
+        match request.front {
+            "web" => mailbox.set_front(Front::Web),
+            "http" => mailbox.set_front(Front::Http),
+            _ => {}
+        }
         let state = Arc::new(AttachmentState::new(attachment, info.clone(), mailbox, encoder));
         let now = shared.clock.now();
         let mut table = shared.table.lock();

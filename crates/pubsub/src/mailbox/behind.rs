@@ -110,7 +110,7 @@ pub struct Fill {
 impl Mailbox {
     /// Like `push`, for a topic that can have history and that the mailbox subscribes to by name.
     pub(crate) fn push_kept(&self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
-        if self.each_match {
+        if self.wants_each_match() {
             return self.push(batch, now);
         }
         if batch.start().is_some() && batch.position().is_none() {

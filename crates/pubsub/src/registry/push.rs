@@ -9,7 +9,7 @@ use waxwing_base::types::{Time, Topic};
 
 use super::matches::Matching;
 use super::{Delivery, Registry, SLICE};
-use crate::mailbox::PushOutcome;
+use crate::mailbox::{Front, PushOutcome};
 use crate::pieces::has_piece;
 use crate::subscribers::Subscribers;
 use crate::{Batch, Gap, Mailbox};
@@ -124,9 +124,22 @@ impl Registry {
         for mailbox in mailboxes {
             self.push_one(batch, mailbox, now, delivery);
         }
-        let mailboxes = delivery.mailboxes - before;
+        self.count_delivered(batch, delivery.mailboxes - before, delivery);
+    }
+
+    #[inline]
+    fn count_delivered(&self, batch: &Batch, mailboxes: u64, delivery: &mut Delivery) {
+        let count = u64::from(batch.count());
         self.meters.count_delivered(batch, mailboxes);
-        self.delivered.fetch_add(mailboxes * u64::from(batch.count()), Ordering::Relaxed);
+        self.delivered.fetch_add(mailboxes * count, Ordering::Relaxed);
+        for (total, new) in [
+            (&self.delivered_to_web, &mut delivery.to_web),
+            (&self.delivered_to_http, &mut delivery.to_http),
+        ] {
+            if *new > 0 {
+                total.fetch_add(u64::from(std::mem::take(new)) * count, Ordering::Relaxed);
+            }
+        }
     }
 
     /// Pushes the batch to the mailboxes that are not in `served`.
@@ -173,11 +186,9 @@ impl Registry {
             }
         }
         let mailboxes = delivery.mailboxes - before;
-        let count = u64::from(batch.count());
-        self.meters.count_delivered(batch, mailboxes);
-        self.delivered.fetch_add(mailboxes * count, Ordering::Relaxed);
+        self.count_delivered(batch, mailboxes, delivery);
         if each_match > 0 {
-            let messages = mailboxes.min(each_match) * count;
+            let messages = mailboxes.min(each_match) * u64::from(batch.count());
             self.delivered_each_match.fetch_add(messages, Ordering::Relaxed);
         }
     }
@@ -209,10 +220,15 @@ impl Registry {
         delivery: &mut Delivery,
     ) {
         match pushed {
-            PushOutcome::Queued => delivery.mailboxes += 1,
-            PushOutcome::Slow => {
+            PushOutcome::Queued | PushOutcome::Slow => {
                 delivery.mailboxes += 1;
-                delivery.slow.get_or_insert_with(|| mailbox.clone());
+                if !mailbox.is_of(Front::Other) {
+                    delivery.to_web += u32::from(mailbox.is_of(Front::Web));
+                    delivery.to_http += u32::from(mailbox.is_of(Front::Http));
+                }
+                if pushed == PushOutcome::Slow {
+                    delivery.slow.get_or_insert_with(|| mailbox.clone());
+                }
             }
             PushOutcome::Dropped => {
                 self.dropped.fetch_add(batch.count().into(), Ordering::Relaxed);

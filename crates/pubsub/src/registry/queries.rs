@@ -27,6 +27,10 @@ pub struct RegistryCounts {
     pub delivered: u64,
     /// Copies for mailboxes that get one for each match. Included in `delivered`.
     pub delivered_each_match: u64,
+    /// The part of `delivered` for the port for browsers.
+    pub delivered_to_web: u64,
+    /// The part of `delivered` for the HTTP port.
+    pub delivered_to_http: u64,
     pub dropped: u64,
 }
 
@@ -123,6 +127,8 @@ impl Registry {
             patterns,
             delivered: self.delivered.load(Ordering::Relaxed),
             delivered_each_match: self.delivered_each_match.load(Ordering::Relaxed),
+            delivered_to_web: self.delivered_to_web.load(Ordering::Relaxed),
+            delivered_to_http: self.delivered_to_http.load(Ordering::Relaxed),
             dropped: self.dropped.load(Ordering::Relaxed),
         }
     }
