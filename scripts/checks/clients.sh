@@ -275,10 +275,11 @@ if [ -d scripts/checks/node_modules ]; then
     run ioredis node scripts/checks/clients/ioredis.js --smoke "$redis_b" "$redis_c"
     run ioredis-5 node scripts/checks/clients/ioredis.js --smoke "$redis_c" "$redis_a" ioredis5
     run node-redis node scripts/checks/clients/node_redis.js --smoke "$redis_c" "$redis_a"
+    run sentinel "$python" scripts/checks/clients/sentinel.py "$WAXWING_BIN"
     # This test kills a node. Later tests must not need all three nodes.
     run socket.io node scripts/checks/clients/socketio.js --smoke "$redis_a" "$redis_b" "$redis_c"
 else
-    skip "ioredis, node-redis, socket.io" "npm ci in scripts/checks"
+    skip "ioredis, node-redis, sentinel, socket.io" "npm ci in scripts/checks"
 fi
 redis_rs() {
     cargo build --quiet --manifest-path scripts/checks/clients/redis-rs/Cargo.toml --example redis-rs --target-dir "$1"

@@ -189,6 +189,17 @@ tests:
         exp_samples:
           - { labels: '{alertname="WaxwingNoQuorum",severity="critical"}', value: 1 }
           - { labels: '{alertname="WaxwingMembersMissing",severity="critical"}', value: 1 }
+  - name: hung disk, and a replaced member without a disk
+    interval: 1m
+    input_series:
+      - { series: 'waxwing_problems{job="chat",instance="a",code="control_lagging",severity="warning"}', values: "0 1x30" }
+      - { series: 'waxwing_problems{job="chat",instance="a",code="member_down",severity="warning"}', values: "0x31" }
+      - { series: 'waxwing_link_up{job="chat",instance="a",peer="extra"}', values: "1 0x30" }
+    promql_expr_test:
+      - expr: group by (alertname, severity) (last_over_time(ALERTS{alertstate="firing"}[30m]))
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="WaxwingControlLagging",severity="critical"}', value: 1 }
   - name: dead database
     interval: 1m
     input_series:

@@ -40,6 +40,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can't change keys, rules or leases"
           description: "Run waxwing control status, and start the missing voters. If all run, check their disks and their network."
+      - alert: WaxwingControlLagging
+        expr: waxwing_problems{code="control_lagging"} > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} reports a node that may lack keys, rules and removals"
+          description: "That node may accept revoked keys. Run waxwing status for its name, and check its disk and its network."
       - alert: WaxwingDatabaseDown
         expr: waxwing_database_failing == 1
         for: 2m
@@ -116,8 +123,9 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses new clients because its memory is short"
           description: "Give the node more memory, or add a node."
+      # A node reports no problem for a dead member without a disk while cluster.expect is met.
       - alert: WaxwingLinkDown
-        expr: waxwing_link_up == 0
+        expr: waxwing_link_up == 0 unless on (job, instance) sum by (job, instance) (waxwing_problems{code=~"member_down|link_.*"}) == 0
         for: 30s
         labels: { severity: warning }
         annotations:

@@ -1,12 +1,15 @@
 //! Simulations of an operator who restarts, renames, moves, rebuilds and replaces nodes. Between
 //! two steps, the operator only waits until one node reports that the cluster has converged.
+//! `troubles` has the steps with a disk that hangs, a node that returns late, and a copied disk.
 //!
-//! A client creates namespaces meanwhile. In the end, each node must have all that were confirmed,
+//! A client creates namespaces and revokes keys meanwhile. No ready member of a converged cluster
+//! may accept a revoked key. In the end, each node must have all namespaces that were confirmed,
 //! and must be able to create another one.
 //!
 //! Seeds from `FIRST_SEED` on run these simulations.
 
 mod client;
+mod troubles;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -28,6 +31,10 @@ pub(crate) const FIRST_SEED: u64 = 7_000_000;
 const NODES: usize = 3;
 /// The spare hosts give nodes new addresses.
 const HOSTS: usize = 5;
+/// No member has had the address of this host.
+const HOST_OF_COPY: usize = HOSTS;
+/// A revocation reaches a healthy member within this time.
+const REVOKED_WITHIN: Duration = Duration::from_secs(1);
 const STEPS: usize = 4;
 /// Time limit for each wait.
 const WITHIN: Duration = Duration::from_secs(40);
@@ -43,6 +50,9 @@ enum Step {
     Replace,
     PowerCut,
     RenameAll,
+    HungDisk,
+    LateReturn,
+    CopyDisk,
 }
 
 /// A running node.
@@ -60,6 +70,8 @@ struct Simulation {
     /// Without seeds, the operator connects each node with an empty disk by `waxwing join`.
     has_seeds: bool,
     nodes: Vec<Node>,
+    /// The node that will return.
+    away: Option<Node>,
     /// The last number of a name or a data directory.
     number: usize,
     /// By host, the configuration of its next start.
@@ -80,6 +92,7 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     for step in steps {
         *met.entry(format!("operator: {step:?}")).or_default() += 1;
     }
+    met.insert("operator: revoked keys".to_owned(), progress.revoked.borrow().len() as u64);
     let created = progress.created.borrow().len() as u64;
     Ok(Verdict {
         seed,
@@ -99,9 +112,9 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
 impl Simulation {
     fn build(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
-        let mut cluster = Cluster::new(HOSTS, rng.ms(5..25), &mut rng);
+        let mut cluster = Cluster::new(HOSTS + 1, rng.ms(5..25), &mut rng);
         let configs: Rc<RefCell<BTreeMap<usize, Config>>> = Rc::default();
-        for at in 0..HOSTS {
+        for at in 0..=HOST_OF_COPY {
             let (configs, shared) = (configs.clone(), cluster.shared.clone());
             cluster.sim.host(host::name(at), move || {
                 let (config, shared) = (configs.borrow_mut().remove(&at), shared.clone());
@@ -116,7 +129,7 @@ impl Simulation {
         let nodes = (0..NODES).map(|at| Node { host: at, name: at, disk: at }).collect();
         let has_seeds = rng.one_in(2);
         let steps = Vec::new();
-        Self { cluster, rng, has_seeds, nodes, number: NODES, configs, progress, steps }
+        Self { cluster, rng, has_seeds, nodes, away: None, number: NODES, configs, progress, steps }
     }
 
     fn execute(&mut self) -> turmoil::Result {
@@ -126,8 +139,10 @@ impl Simulation {
         self.until_converged()?;
         self.until_created(0)?;
         let all = [Restart, Rename, NewAddress, WipeDisk, WipeDisk, Replace, PowerCut, RenameAll];
+        let mut all = [&all[..], &[Step::HungDisk, Step::LateReturn, Step::CopyDisk]].concat();
         for _ in 0..STEPS {
             let step = *self.rng.pick(&all);
+            all.retain(|other| (*other, step) != (Step::CopyDisk, Step::CopyDisk));
             self.steps.push(step);
             self.take(step)?;
             self.until_converged()?;
@@ -139,29 +154,46 @@ impl Simulation {
     fn take(&mut self, step: Step) -> turmoil::Result {
         let at = self.rng.below(NODES);
         let old = self.nodes[at];
-        self.number += 1;
-        let is_free = |host: &usize| self.nodes.iter().all(|node| node.host != *host);
-        let (host, new) =
-            (*self.rng.pick(&Vec::from_iter((0..HOSTS).filter(is_free))), self.number);
+        let new = self.new_node();
         let changed = match step {
             Step::Restart => old,
-            Step::Rename => Node { name: new, ..old },
-            Step::NewAddress => Node { host, ..old },
-            Step::WipeDisk => Node { disk: new, ..old },
-            Step::Replace => {
-                self.nodes.push(Node { host, name: new, disk: new });
-                self.start(NODES)?;
-                self.join(NODES, at)?;
-                self.until_converged()?;
-                self.nodes.swap_remove(at);
-                return self.stop(old);
-            }
+            Step::Rename => Node { name: new.name, ..old },
+            Step::NewAddress => Node { host: new.host, ..old },
+            Step::WipeDisk => Node { disk: new.disk, ..old },
+            Step::Replace => return self.replace(at).map(drop),
+            Step::HungDisk => return self.hang_disk(at),
+            Step::LateReturn => return self.return_late(at),
+            Step::CopyDisk => return self.copy_disk(old, Node { host: HOST_OF_COPY, ..new }),
             Step::PowerCut | Step::RenameAll => return self.cut_power(step == Step::RenameAll),
         };
         self.stop(old)?;
         self.nodes[at] = changed;
         self.start(at)?;
         if changed.disk == old.disk { Ok(()) } else { self.join(at, (at + 1) % NODES) }
+    }
+
+    /// A node with a free host, a new name and an empty disk.
+    fn new_node(&mut self) -> Node {
+        self.number += 1;
+        let is_free = |host: &usize| self.nodes.iter().chain(&self.away).all(|it| it.host != *host);
+        let host = *self.rng.pick(&Vec::from_iter((0..HOSTS).filter(is_free)));
+        Node { host, name: self.number, disk: self.number }
+    }
+
+    /// Returns the old node.
+    fn replace(&mut self, at: usize) -> turmoil::Result<Node> {
+        let new = self.new_node();
+        self.nodes.push(new);
+        self.start(NODES)?;
+        self.join(NODES, at)?;
+        self.shrink(at)
+    }
+
+    /// Stops one of the nodes when the cluster has converged, and returns it.
+    fn shrink(&mut self, at: usize) -> turmoil::Result<Node> {
+        self.until_converged()?;
+        let old = self.nodes.swap_remove(at);
+        self.stop(old).map(|()| old)
     }
 
     fn cut_power(&mut self, renames: bool) -> turmoil::Result {
@@ -190,13 +222,18 @@ impl Simulation {
     }
 
     fn start(&mut self, at: usize) -> turmoil::Result {
+        self.start_with(at, self.has_seeds)
+    }
+
+    fn start_with(&mut self, at: usize, has_seeds: bool) -> turmoil::Result {
         let Node { host, name, disk } = self.nodes[at];
         let name = format!("m{name}");
         let mut config = host::config(&Plan::default(), host, &self.cluster)?;
         config.node.name = Config::for_test(&name).node.name;
         config.node.data_dir = Some(self.cluster.disks.create(&disk.to_string())?);
+        config.security.access = Some(crate::rules::clients::access()?);
         config.cluster.seeds.clear();
-        if self.has_seeds {
+        if has_seeds {
             config.cluster.seeds = self.nodes.iter().map(|node| self.address(*node)).collect();
             config.cluster.expect = NODES;
         }
@@ -229,6 +266,29 @@ impl Simulation {
             has_converged.then_some(()).ok_or_else(|| format!("{cluster:?}"))
         })?;
         self.progress.hosts.replace(self.nodes.iter().map(|node| node.host).collect());
+        self.expect_keys_refused(REVOKED_WITHIN)
+    }
+
+    /// Fails if a ready node accepts a key that was revoked at least this long ago.
+    fn expect_keys_refused(&mut self, age: Duration) -> turmoil::Result {
+        let mut keys = self.progress.revoked.borrow().clone();
+        keys.retain(|(at, _)| *at + age <= self.cluster.sim.elapsed());
+        for at in 0..self.nodes.len() {
+            let keys = keys.clone();
+            let accepted = self.ask(at, async move |node| {
+                let authenticator = node.broker().authenticator();
+                let accepts =
+                    |key: &str| authenticator.authenticate("grpc", Some(key.as_bytes()), None);
+                let accepted = keys.into_iter().find(|(_, key)| accepts(key).is_ok());
+                accepted.filter(|_| node.status().ready().is_ok())
+            })?;
+            if let Some((revoked, _)) = accepted {
+                let (name, now) = (self.nodes[at].name, self.cluster.sim.elapsed());
+                return Err(
+                    format!("at {now:?}, m{name} accepts a key revoked at {revoked:?}").into()
+                );
+            }
+        }
         Ok(())
     }
 

@@ -5,7 +5,7 @@
 //!
 //! Seeds from `FIRST_SEED` on run these simulations.
 
-mod clients;
+pub(crate) mod clients;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

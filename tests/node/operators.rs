@@ -4,11 +4,16 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::Stdio;
 
-use cluster_tests::in_process::{Cluster, TestNode, has_quorum, metrics, wait_for_quorum};
+use cluster_tests::in_process::{
+    Cluster, TestNode, has_quorum, metrics, publish, texts, wait_for_quorum,
+};
 use cluster_tests::ports::Ports;
 use cluster_tests::wait::{eventually, until, within};
 use cluster_tests::{cli, http};
+use waxwing::proxy::FaultTarget::{Datagrams, Downstream, Upstream};
+use waxwing::proxy::ProxyHandle;
 use waxwing_config::Config;
+use waxwing_link::LinkState;
 use waxwing_membership::MemberState;
 use waxwing_node::NodeHandle;
 
@@ -125,7 +130,7 @@ async fn history_survives_kills_between_waits() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn copied_data_directory_becomes_a_new_member() {
+async fn copied_directory_joins_only_after_join_command() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = three(dir.path()).await;
     let (original, copy) = (cluster.node("c").control().report().id, dir.path().join("copy"));
@@ -134,6 +139,13 @@ async fn copied_data_directory_becomes_a_new_member() {
         std::fs::copy(dir.path().join("c").join(file), copy.join(file)).unwrap();
     }
     cluster.add_with(with_disk("d", &copy)).await;
+    let is_forgotten = async || std::fs::read(copy.join("members")).unwrap().is_empty();
+    until("d stops its search", is_forgotten).await;
+    for (name, members) in [("a", 3), ("d", 1)] {
+        assert_eq!(cluster.node(name).membership().members().iter().count(), members);
+    }
+    let seed = cluster.node("a").bound().peer.to_string();
+    let _ = cluster.cli("d", &["join", &seed]).await.expect_code(0);
     cluster.converged(&["a", "b", "c", "d"]).await;
     until("d has its own id", async || cluster.node("d").control().report().id != original).await;
     cluster.eventually("the cluster converges", has_converged).await;
@@ -156,6 +168,24 @@ async fn directory_without_members_file_finds_its_group() {
     };
     let renamed = eventually("the store is free", start).await;
     until("it has a quorum", async || has_quorum(&renamed.handle())).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn peer_behind_cut_link_counts_as_unknown() {
+    let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
+    let (_subscriber, mut events) = cluster.subscriber("b", "room").await;
+    let paths = [cluster.connections("a", "b"), cluster.connections("b", "a")];
+    let paths = paths.map(|path| path.only(&[Upstream, Downstream, Datagrams]));
+    paths.iter().for_each(ProxyHandle::hold);
+    cluster.eventually("the peer is down", |it| it.status().report().cluster.members == 1).await;
+    let is_unlinked =
+        |it: &NodeHandle| it.links().report().iter().all(|it| it.state != LinkState::Up);
+    cluster.eventually("the links end", is_unlinked).await;
+    let (publisher, _) = cluster.client("a").await;
+    let published = publish(&publisher, "room", "late").await;
+    assert_eq!((published.subscriptions, published.unknown), (0, 1));
+    paths.iter().for_each(ProxyHandle::release);
+    assert_eq!(texts(&mut events, 1).await, ["late"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

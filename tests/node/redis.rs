@@ -6,4 +6,5 @@ mod counts;
 mod messages;
 mod order;
 mod pipelines;
+mod sentinel;
 mod transactions;

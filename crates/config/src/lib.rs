@@ -203,6 +203,8 @@ pub struct RedisConfig {
     /// A client with more bytes than this waiting for `output_soft_for` is disconnected.
     pub output_soft: usize,
     pub output_soft_for: Duration,
+    /// The master names that `SENTINEL MASTERS` always lists.
+    pub sentinel_names: Vec<String>,
     pub password_file: Option<PathBuf>,
     /// `None` if Redis clients need no password.
     pub password: Option<Secret>,
@@ -222,6 +224,7 @@ impl Default for RedisConfig {
             output_hard: 32 << 20,
             output_soft: 8 << 20,
             output_soft_for: Duration::from_secs(60),
+            sentinel_names: vec!["mymaster".to_owned()],
             password_file: None,
             password: None,
         }
@@ -248,6 +251,7 @@ pub struct AdvertiseConfig {
     pub peer: Option<String>,
     pub http: Option<String>,
     pub redis: Option<String>,
+    pub redis_plain: Option<String>,
 }
 
 /// PEM files. Without a certificate, only gossip is encrypted.

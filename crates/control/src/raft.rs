@@ -5,6 +5,7 @@
 //! - `store` keeps the log, the vote, snapshots and the applied state.
 //! - `calls` defines the messages between members, and `network` sends them.
 //! - `bootstrap` decides when a group begins and ends, and `group_config` decides who votes.
+//! - `freshness` decides whether this member's copy of the state is current.
 //! - `leader_tasks` is what the leader does periodically.
 
 mod appends;
@@ -12,6 +13,7 @@ pub mod bootstrap;
 pub mod calls;
 mod confirmed;
 mod disk_check;
+pub(crate) mod freshness;
 pub mod group;
 pub mod group_config;
 pub mod handler;

@@ -317,8 +317,9 @@ impl ControlInner {
     fn publish(&self) {
         let current = self.current.read().clone();
         let group = current.group.as_ref().map(reconcile::group_info);
-        let has_copy = current.group.is_some_and(|group| group.reader().has_joined());
-        self.cluster_view.publish(current.id, self.is_durable(), group, has_copy);
+        let has_copy = current.group.as_ref().is_some_and(|group| group.reader().has_joined());
+        let is_fresh = current.group.as_ref().is_some_and(Group::is_fresh);
+        self.cluster_view.publish(current.id, self.is_durable(), group, has_copy, is_fresh);
     }
 
     const fn is_durable(&self) -> bool {

@@ -31,6 +31,10 @@ pub struct MembershipConfig {
     pub seeds: Vec<String>,
     /// The members that this node remembered before its start.
     pub remembered: RememberedMembers,
+    /// The Raft id in this node's data directory, or 0.
+    pub raft_id: u64,
+    /// The name that this id has in the Raft group, if it is not `name`.
+    pub former_name: Option<NodeName>,
     /// The first secret seals, and every secret opens. Without secrets, the key is derived from the
     /// cluster's name.
     pub secrets: Vec<Secret>,
@@ -64,6 +68,8 @@ impl MembershipConfig {
             cluster: config.cluster.name.clone(),
             seeds: config.cluster.seeds.clone(),
             remembered: RememberedMembers::new(),
+            raft_id: 0,
+            former_name: None,
             secrets: config.cluster.secrets.clone(),
             dial: config.cluster.dial.iter().cloned().collect(),
             gossip_interval: config.cluster.gossip_interval,
@@ -83,8 +89,14 @@ impl MembershipConfig {
     }
 
     pub(super) fn check(&self) -> Result<(), MembershipError> {
-        let Addresses { grpc, peer, http, redis } = &self.advertised;
-        for (what, text) in [("grpc", grpc), ("peer", peer), ("http", http), ("redis", redis)] {
+        let Addresses { grpc, peer, http, redis, redis_plain } = &self.advertised;
+        for (what, text) in [
+            ("grpc", grpc),
+            ("peer", peer),
+            ("http", http),
+            ("redis", redis),
+            ("redis_plain", redis_plain),
+        ] {
             if !record::is_valid(what, text) {
                 return Err(MembershipError::Advertised { what, text: text.clone() });
             }

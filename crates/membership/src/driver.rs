@@ -1,6 +1,5 @@
 //! The task that runs chitchat and keeps the view current.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,6 +13,7 @@ use waxwing_runtime::supervise::backoff::Backoff;
 use super::config::IncarnationStore;
 use super::envelope::Control;
 use super::gossip::{Gossip, GossipTiming};
+use super::search::Search;
 use super::shared::{MembershipInner, TickOutcome};
 
 /// Every known member receives a datagram at this interval, even if it is down or gossip is quiet.
@@ -134,10 +134,11 @@ pub(super) async fn send_to_all(shared: &MembershipInner, control: &Control) {
     }
 }
 
-/// Gossips with lost members and with seeds that are not live, at first often and then every few
-/// seconds. This reunites the parts of a partition that have forgotten each other.
+/// Gossips with seeds that are not live and searches for lost members, at first often and then
+/// every few seconds. This reunites the parts of a partition that have forgotten each other.
 async fn seek(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
     let mut backoff = Backoff::new(SEEK_FIRST, SEEK_MOST);
+    let mut search = Search::default();
     loop {
         let (seeds, live) = {
             let core = shared.core.lock();
@@ -145,20 +146,25 @@ async fn seek(shared: &MembershipInner, gossip: &Gossip) -> RunEnd {
             let live = core.view.link_statuses(now).filter(|status| status.live);
             (core.seeds.clone(), live.map(|status| status.address).collect::<Vec<_>>())
         };
-        let (found, lost) = tokio::join!(shared.look_up_seeds(&seeds), shared.resolve_lost());
-        BTreeSet::from_iter([found, lost].concat())
-            .into_iter()
-            .filter(|seed| !live.contains(seed))
-            .for_each(|seed| gossip.exchange_with(seed));
+        let exchange = |addresses: Vec<SocketAddr>| {
+            let unknown = addresses.into_iter().filter(|address| !live.contains(address));
+            unknown.for_each(|address| gossip.exchange_with(address));
+        };
+        exchange(shared.look_up_seeds(&seeds).await);
         if live.is_empty()
             && let Some(address) = shared.new_address().await
         {
             return RunEnd::Moved(address);
         }
         let random = shared.clock.now().as_micros().wrapping_mul(0x9E37_79B9_7F4A_7C15);
-        tokio::select! {
-            () = tokio::time::sleep(backoff.next(random >> 32)) => {}
-            () = shared.seek.notified() => backoff.reset(),
+        let pause = tokio::time::timeout(backoff.next(random >> 32), shared.seek.notified());
+        let searching = async {
+            exchange(search.find_lost(shared).await);
+            search.learn_tombstones(shared, &live).await;
+        };
+        let (woken, ()) = tokio::join!(pause, searching);
+        if woken.is_ok() || search.is_undecided() {
+            backoff.reset();
         }
     }
 }

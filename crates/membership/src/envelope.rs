@@ -24,7 +24,7 @@ pub(super) const INCARNATION_MAX: u64 = 1 << 60;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Sender {
     pub(super) name: NodeName,
-    /// Zero while the node has none yet and only sends queries.
+    /// Zero in a query, and while the node has none yet.
     pub(super) incarnation: Incarnation,
     /// Random number of one process run. The numbers of its datagrams rise.
     pub(super) boot: u64,
@@ -99,7 +99,8 @@ pub(super) struct Answer {
     pub(super) highest: u64,
     /// The live node that holds the name.
     pub(super) holder: Option<Holder>,
-    /// Names of the live members that the answering node sees, including its own.
+    /// Names of the live members that the answering node sees, including its own. The lines of an
+    /// `Introduction` follow them.
     pub(super) members: Vec<String>,
 }
 

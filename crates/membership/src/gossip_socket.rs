@@ -185,10 +185,25 @@ impl GossipSocket {
     /// a seed's. Nothing is sent to this node's own address, which seeds and entries of earlier
     /// runs can name.
     pub(super) async fn send(&self, to: SocketAddr, kind: Kind, body: &[u8]) {
+        self.send_as(self.incarnation(), to, kind, body).await;
+    }
+
+    /// Sends a query without an incarnation, so that the receiver does not start to gossip.
+    pub(super) async fn send_query(&self, to: SocketAddr, nonce: u64) {
+        if let Ok(body) = (Control::Query { nonce }).encode() {
+            self.send_as(Incarnation(0), to, Kind::Control, &body).await;
+        }
+    }
+
+    fn incarnation(&self) -> Incarnation {
+        Incarnation(self.incarnation.load(Ordering::Acquire))
+    }
+
+    async fn send_as(&self, incarnation: Incarnation, to: SocketAddr, kind: Kind, body: &[u8]) {
         if self.own().is(to) {
             return;
         }
-        self.send_over(self.route(to), to, kind, body).await;
+        self.send_over(self.route(to), self.datagrams(incarnation, to, kind, body)).await;
         if !self.peers.lock().lacks_udp(to, OVERDUE, self.clock.now())
             || injected_bugs::is(InjectedBug::GossipNeedsUdp)
         {
@@ -197,7 +212,9 @@ impl GossipSocket {
         let name = self.names.lock().get(&to).cloned();
         if let Some((carrier, name)) = self.carrier.get().zip(name) {
             // These datagrams have their own numbers, so that those over UDP count when it works.
-            self.datagrams(to, kind, body).into_iter().for_each(|it| carrier.send(&name, it));
+            self.datagrams(incarnation, to, kind, body)
+                .into_iter()
+                .for_each(|it| carrier.send(&name, it));
         }
     }
 
@@ -206,20 +223,28 @@ impl GossipSocket {
     pub(super) async fn reply_to_probe(&self, prober: &Sender, source: SocketAddr) {
         let reply = Control::ProbeReply { boot: prober.boot, source };
         if let Ok(body) = reply.encode() {
-            self.send_over(source, prober.address, Kind::Control, &body).await;
+            let datagrams =
+                self.datagrams(self.incarnation(), prober.address, Kind::Control, &body);
+            self.send_over(source, datagrams).await;
         }
     }
 
-    /// Sends a message to `route`, for the node with the advertised address `to`.
-    async fn send_over(&self, route: SocketAddr, to: SocketAddr, kind: Kind, body: &[u8]) {
-        for datagram in self.datagrams(to, kind, body) {
+    async fn send_over(&self, route: SocketAddr, datagrams: Vec<Vec<u8>>) {
+        for datagram in datagrams {
             if let Err(error) = self.socket.send_to(&datagram, route).await {
                 log::debug!(%error, %route, "cannot send a gossip datagram");
             }
         }
     }
 
-    fn datagrams(&self, to: SocketAddr, kind: Kind, body: &[u8]) -> Vec<Vec<u8>> {
+    /// Seals a message for the node with the advertised address `to`.
+    fn datagrams(
+        &self,
+        incarnation: Incarnation,
+        to: SocketAddr,
+        kind: Kind,
+        body: &[u8],
+    ) -> Vec<Vec<u8>> {
         let pieces = envelope::split(body).filter(|_| body.len() <= self.message_max);
         let Some(pieces) = pieces else {
             log::warn!(bytes = body.len(), "dropped a gossip message that exceeds the size limit");
@@ -230,12 +255,7 @@ impl GossipSocket {
         let count = u8::try_from(pieces.len()).unwrap_or(u8::MAX);
         let seal = |(index, body)| {
             let envelope = Envelope {
-                sender: Sender {
-                    name: self.name.clone(),
-                    incarnation: Incarnation(self.incarnation.load(Ordering::Acquire)),
-                    boot: self.boot,
-                    address,
-                },
+                sender: Sender { name: self.name.clone(), incarnation, boot: self.boot, address },
                 unix_ms: self.clock.unix_ms(),
                 sequence: self.sequence.fetch_add(1, Ordering::Relaxed),
                 heard_ms,

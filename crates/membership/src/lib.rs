@@ -5,7 +5,8 @@
 //! - `gossip` runs chitchat. `view` decides who is a member and in which state.
 //! - `isolation` decides whether this node is cut off. `own_address` finds the address that others
 //!   use for this node, and decides whether it is wrong.
-//! - `remembered` lists former members, which serve as further seeds.
+//! - `remembered` lists former members, and `tombstones` those that are gone for good. `search`
+//!   finds the others again, and recognizes them by their `introduction`.
 //! - `start` chooses this node's incarnation, and `driver` keeps gossip and view running.
 //! - `MembershipHandle` is the interface for the rest of the node.
 
@@ -20,6 +21,7 @@ mod fragment;
 pub mod fuzz;
 mod gossip;
 mod gossip_socket;
+mod introduction;
 mod isolation;
 mod member;
 mod own_address;
@@ -32,9 +34,11 @@ mod rejected;
 mod remembered;
 mod replay;
 mod seal;
+mod search;
 mod seeds;
 mod shared;
 mod start;
+mod tombstones;
 mod view;
 
 use std::collections::BTreeSet;
@@ -50,6 +54,7 @@ use waxwing_runtime::log;
 use self::envelope::Control;
 use self::seal::Keyring;
 use self::shared::{MembershipInner, Reply};
+use self::tombstones::Tombstone;
 pub use config::{IncarnationStore, MembershipConfig, MembershipError};
 pub use member::{
     Addresses, ControlGroup, Load, Member, MemberNetwork, MemberState, Members, RaftMembership,
@@ -128,12 +133,13 @@ impl MembershipHandle {
         self.shared.core.lock().remembered.clone()
     }
 
-    /// The names and peer addresses of the remembered members that the view lacks.
-    pub fn lost(&self) -> Vec<(NodeName, String)> {
+    /// The remembered members that the view lacks.
+    pub fn lost(&self) -> Vec<(NodeName, RememberedMember)> {
         self.shared.lost()
     }
 
-    /// Forgets a member that is down or lost. Returns `false` for any other name.
+    /// Forgets a member that is down or lost. Returns `false` for any other name. Other nodes learn
+    /// of this when they miss the member.
     pub fn forget(&self, name: &NodeName) -> bool {
         let (members, now) = (self.members(), self.shared.clock.now());
         let member = members.get(name);
@@ -145,7 +151,13 @@ impl MembershipHandle {
             core.view.forget(name, member.incarnation, now);
             self.shared.wake.notify_one();
         }
-        core.remembered.remove(name).is_some() || member.is_some()
+        let remembered = core.remembered.remove(name).map(|it| it.incarnation);
+        let Some(incarnation) = remembered.max(member.map(|it| it.incarnation)) else {
+            return false;
+        };
+        let unix_s = self.shared.clock.unix_ms() / 1_000;
+        core.view.tombstones.add(name, Tombstone { incarnation, unix_s });
+        true
     }
 
     /// Notifies at every change of the view. Clone the borrowed value, and release the borrow
@@ -199,6 +211,16 @@ impl MembershipHandle {
         }
     }
 
+    /// Sets `MemberNetwork::sentinel_names`. Returns `false` if they don't fit into a record.
+    pub fn set_sentinel_names(&self, names: String) -> bool {
+        let fits = record::is_valid(record::SENTINEL_NAMES, &names);
+        if fits {
+            self.shared.core.lock().me.record.sentinel_names = names;
+            self.shared.wake.notify_one();
+        }
+        fits
+    }
+
     /// The other members receive the load rounded, and at intervals of a few seconds.
     pub fn set_load(&self, load: Load) {
         self.shared.core.lock().load = load;
@@ -207,7 +229,10 @@ impl MembershipHandle {
     /// Records what a link to this incarnation of a peer shows.
     pub fn evidence(&self, peer: &NodeName, incarnation: Incarnation, evidence: LinkEvidence) {
         let now = self.shared.clock.now();
-        self.shared.core.lock().view.evidence(peer, incarnation, evidence, now);
+        let mut core = self.shared.core.lock();
+        core.view.evidence(peer, incarnation, evidence, now);
+        core.has_had_link |= evidence == LinkEvidence::Up;
+        drop(core);
         if !matches!(evidence, LinkEvidence::Pong { .. }) {
             self.shared.wake_if_quiet();
         }
@@ -359,6 +384,11 @@ impl MembershipHandle {
     /// Why this node considers itself isolated, if it does.
     pub fn isolated(&self) -> Option<String> {
         self.shared.core.lock().isolated.clone()
+    }
+
+    /// Whether this node searches for peers, is isolated, and has never had a link.
+    pub fn has_failed_to_join(&self) -> bool {
+        self.shared.has_failed_to_join.load(Ordering::Relaxed)
     }
 
     pub fn problems(&self) -> Vec<Problem> {

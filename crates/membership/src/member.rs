@@ -34,6 +34,11 @@ impl Member {
     pub fn replica(&self) -> Replica {
         Replica { name: self.name.clone(), incarnation: self.incarnation }
     }
+
+    /// `false` if the member has announced that it has no data directory.
+    pub fn may_be_durable(&self) -> bool {
+        self.control.is_none_or(|control| control.durable)
+    }
 }
 
 /// Where a member is, and how well it is connected.
@@ -47,11 +52,15 @@ pub struct MemberNetwork {
     /// The member is down although its gossip arrives, because no peer can connect to it, or it
     /// to no peer.
     pub is_unreachable: bool,
+    /// Since when the member is down, if it has fallen silent and nothing proves its death.
+    pub silent_since: Option<Time>,
     /// This node's link to the member passes through a third one.
     pub is_relayed: bool,
     /// The `Members::digest` at which other nodes had copies of its history, or 0 while they lack
     /// some. `None` without history, and for version 0.4.0.
     pub history_digest: Option<u64>,
+    /// The master names that Sentinel clients use, as far as the member knows, separated by spaces.
+    pub sentinel_names: String,
 }
 
 /// Addresses that the member advertises, as `host:port`.
@@ -60,8 +69,10 @@ pub struct Addresses {
     pub grpc: String,
     pub peer: String,
     pub http: String,
-    /// Empty without a Redis port, and for an older version.
+    /// The address for Redis cluster clients. Empty without a Redis port, and for an older version.
     pub redis: String,
+    /// The address for Sentinel clients. Empty without `listen.redis`, and for version 0.5.0.
+    pub redis_plain: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,7 +123,7 @@ pub struct RaftMembership {
 }
 
 /// The Raft group that a member's store has joined.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ControlGroup {
     pub id: [u8; 16],
     /// Whether anything was ever written to the group.
@@ -121,6 +132,8 @@ pub struct ControlGroup {
     pub continues: Option<[u8; 16]>,
     /// The member still receives its copy of the state. Always `false` for version 0.4.0.
     pub lacks_copy: bool,
+    /// Whether a leader has recently confirmed the member's copy. `None` for version 0.5.0.
+    pub is_fresh: Option<bool>,
 }
 
 /// Rounded, and updated every few seconds at most, because every update goes to all members.

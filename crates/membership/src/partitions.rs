@@ -110,6 +110,7 @@ mod tests {
                 apps: None,
                 is_settled: false,
                 history_digest: None,
+                sentinel_names: String::new(),
                 failed_paths: None,
                 zone: String::new(),
             };

@@ -13,8 +13,10 @@ use waxwing_runtime::supervise::Shutdown;
 
 use super::envelope::{Answer, Control, Kind, Refusal, Sender};
 use super::gossip_socket::{Opened, Transport};
+use super::introduction::Introduction;
 use super::seal::DATAGRAM_MAX;
 use super::shared::MembershipInner;
+use super::tombstones::Tombstones;
 
 /// Pause after a socket error, to avoid a busy loop.
 const AFTER_ERROR: Duration = Duration::from_millis(50);
@@ -58,19 +60,21 @@ pub(super) async fn receive_from_link(shared: &MembershipInner, peer: &NodeName,
 
 async fn take(shared: &MembershipInner, opened: Opened, source: SocketAddr) {
     let Opened { sender, kind, body } = opened;
-    refuse(shared, &sender).await;
-    let taken = match kind {
-        Kind::Gossip => {
+    let control = (kind == Kind::Control).then(|| Control::decode(&body));
+    // An answer may come from a node of another cluster, which has its own names.
+    if !matches!(control, Some(Ok(Control::Answer { .. }))) {
+        refuse(shared, &sender).await;
+    }
+    let taken = match control {
+        None => {
             let (size, members) = (shared.config.message_max, shared.config.members_max);
             shared.inbox.put(sender.address, &body, size, members)
         }
-        Kind::Control => match Control::decode(&body) {
-            Ok(control) => {
-                handle_control(shared, &sender, control, source).await;
-                Ok(())
-            }
-            Err(why) => Err(why),
-        },
+        Some(Ok(control)) => {
+            handle_control(shared, &sender, control, source).await;
+            Ok(())
+        }
+        Some(Err(why)) => Err(why),
     };
     if let Err(why) = taken {
         shared.gossip_socket.reject(why, sender.address);
@@ -145,12 +149,18 @@ async fn handle_control(
 
 fn answer(shared: &MembershipInner, sender: &Sender) -> Answer {
     let now = shared.clock.now();
-    let members: Vec<_> = {
-        let members = shared.members.borrow();
-        let live = members.iter().filter(|member| member.state.is_live());
-        live.map(|member| member.name.as_str().to_owned()).collect()
-    };
+    let view = shared.members.borrow().clone();
     let core = shared.core.lock();
+    let others = view.live_peers().filter(|member| member.name != sender.name);
+    let controls = others.map(|member| member.control).chain([core.me.record.control]);
+    let is_member = view.get(&sender.name).is_some();
+    let introduction = Introduction {
+        control: core.me.record.control,
+        raft_ids: controls.flatten().map(|control| control.id).collect(),
+        tombstones: if is_member { core.view.tombstones.clone() } else { Tombstones::default() },
+    };
+    let live = view.iter().filter(|member| member.state.is_live());
+    let members = live.map(|member| member.name.to_string()).chain(introduction.lines()).collect();
     // A node that is still starting holds no name.
     if core.me.replica.incarnation.0 == 0 {
         return Answer { members, ..Answer::default() };

@@ -18,6 +18,8 @@ const GRPC: &str = "grpc";
 const PEER: &str = "peer";
 const HTTP: &str = "http";
 const REDIS: &str = "redis";
+const REDIS_PLAIN: &str = "redis_plain";
+pub(super) const SENTINEL_NAMES: &str = "masters";
 const VERSION: &str = "ver";
 const STATUS: &str = "status";
 pub(super) const LOAD: &str = "load";
@@ -43,6 +45,7 @@ pub(super) struct NodeRecord {
     pub(super) is_settled: bool,
     pub(super) zone: String,
     pub(super) history_digest: Option<u64>,
+    pub(super) sentinel_names: String,
     /// `None` for version 0.3.0 and older, which relay no connections.
     pub(super) failed_paths: Option<FailedPaths>,
 }
@@ -82,13 +85,15 @@ impl NodeRecord {
         self != earlier && *self != Self { load: self.load, ..earlier.clone() }
     }
 
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 15] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 17] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
             (PEER, self.addresses.peer.clone()),
             (HTTP, self.addresses.http.clone()),
             (REDIS, self.addresses.redis.clone()),
+            (REDIS_PLAIN, self.addresses.redis_plain.clone()),
+            (SENTINEL_NAMES, self.sentinel_names.clone()),
             (VERSION, self.version.clone()),
             (LOAD, format!("{} {}", self.load.sessions, self.load.presences)),
             (CONTROL, self.control.as_ref().map(control_text).unwrap_or_default()),
@@ -114,6 +119,7 @@ impl NodeRecord {
                 peer: get(PEER).filter(|peer| !peer.is_empty())?.to_owned(),
                 http: text(HTTP),
                 redis: text(REDIS),
+                redis_plain: text(REDIS_PLAIN),
             },
             version: text(VERSION),
             load: get(LOAD).and_then(load).unwrap_or_default(),
@@ -122,6 +128,7 @@ impl NodeRecord {
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
             is_settled: get(SETTLED) == Some("true"),
             zone: text(ZONE),
+            sentinel_names: text(SENTINEL_NAMES),
             history_digest: get(HISTORY_DIGEST).and_then(|text| u64::from_str_radix(text, 16).ok()),
             failed_paths: Some(FailedPaths(text(FAILED_PATHS))).filter(|it| !it.0.is_empty()),
         })
@@ -139,15 +146,17 @@ fn load(text: &str) -> Option<Load> {
     Some(Load { sessions: sessions.parse().ok()?, presences: presences.parse().ok()? })
 }
 
-/// Format: `id durable group written continues lacks_copy`. A `-` stands for a missing value.
-fn control_text(membership: &RaftMembership) -> String {
+/// Format: `id durable group written continues lacks_copy is_fresh`. A `-` stands for a missing
+/// value.
+pub(super) fn control_text(membership: &RaftMembership) -> String {
     let hex = |id: [u8; 16]| format!("{:032x}", u128::from_be_bytes(id));
     let group = membership.group.map_or_else(
         || "-".to_owned(),
         |group| {
             let continues = group.continues.map_or_else(|| "-".to_owned(), hex);
             let (written, lacks_copy) = (sign(group.written, "w"), sign(group.lacks_copy, "l"));
-            format!("{} {written} {continues} {lacks_copy}", hex(group.id))
+            let is_fresh = group.is_fresh.map_or_else(|| "-".to_owned(), |it| it.to_string());
+            format!("{} {written} {continues} {lacks_copy} {is_fresh}", hex(group.id))
         },
     );
     format!("{:016x} {} {group}", membership.id, sign(membership.durable, "d"))
@@ -158,7 +167,7 @@ const fn sign(is_so: bool, sign: &'static str) -> &'static str {
 }
 
 /// Members of version 0.1.0 have no `format`. They read format 1.
-fn control(text: &str, format: Option<&str>) -> Option<RaftMembership> {
+pub(super) fn control(text: &str, format: Option<&str>) -> Option<RaftMembership> {
     let group_id = |text: &str| Some(u128::from_str_radix(text, 16).ok()?.to_be_bytes());
     let mut fields = text.split(' ');
     let id = u64::from_str_radix(fields.next()?, 16).ok()?;
@@ -170,6 +179,7 @@ fn control(text: &str, format: Option<&str>) -> Option<RaftMembership> {
             written: fields.next()? == "w",
             continues: fields.next().and_then(group_id),
             lacks_copy: fields.next() == Some("l"),
+            is_fresh: fields.next().and_then(|it| it.parse().ok()),
         }),
     };
     let format = format.and_then(|format| format.parse().ok()).unwrap_or(1);
@@ -197,7 +207,8 @@ mod tests {
                 grpc: "a.example:7400".to_owned(),
                 peer: "10.0.0.5:7401".to_owned(),
                 http: String::new(),
-                redis: "a.example:7403".to_owned(),
+                redis: "a.example:7406".to_owned(),
+                redis_plain: "a.example:7403".to_owned(),
             },
             version: "0.1.0".to_owned(),
             state: MemberState::Draining,
@@ -210,6 +221,7 @@ mod tests {
                     written: false,
                     continues: Some([8; 16]),
                     lacks_copy: true,
+                    is_fresh: Some(false),
                 }),
                 format: 3,
             }),
@@ -219,6 +231,7 @@ mod tests {
             failed_paths: None,
             zone: String::new(),
             history_digest: Some(0xc3),
+            sentinel_names: "shop/orders".to_owned(),
         }
     }
 

@@ -1,9 +1,10 @@
 //! The members that this node has seen, and that have not left. The node searches for those that
 //! its view lacks, so a cluster unites again after a restart or a long partition, without seeds.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use waxwing_base::types::NodeName;
+use waxwing_base::types::{Incarnation, NodeName};
 
 use super::member::Members;
 
@@ -17,39 +18,48 @@ pub struct RememberedMember {
     pub address: String,
     /// Identifies its data directory under any name. 0 if it is unknown.
     pub raft_id: u64,
+    /// 0 if it is unknown.
+    pub incarnation: Incarnation,
+    /// Whether it has a data directory, or may have one.
+    pub is_durable: bool,
 }
 
 /// Remembered members by name.
 pub type RememberedMembers = BTreeMap<NodeName, RememberedMember>;
 
-/// Adds the live members. Removes those that have left, and those whose address or data directory
-/// a live member has under another name.
+/// Adds the live members. Removes those that are gone for good, and those whose address or data
+/// directory a live member has under another name.
 pub(super) fn update(
     all: &mut RememberedMembers,
     members: &Members,
-    has_left: impl Fn(&NodeName) -> bool,
+    mut is_gone: impl FnMut(&NodeName, Incarnation) -> bool,
 ) {
     for member in members.iter().filter(|it| it.me || it.state.is_live()) {
-        let address = member.addresses.peer.clone();
+        let (address, incarnation) = (member.addresses.peer.clone(), member.incarnation);
         let raft_id = member.control.map_or(0, |control| control.id);
         all.retain(|name, other| {
             let is_replaced = other.address == address || raft_id != 0 && other.raft_id == raft_id;
             *name != member.name && !is_replaced
         });
         if !member.me {
-            all.insert(member.name.clone(), RememberedMember { address, raft_id });
+            let is_durable = member.may_be_durable();
+            let remembered = RememberedMember { address, raft_id, incarnation, is_durable };
+            all.insert(member.name.clone(), remembered);
         }
     }
-    let mut lost = 0;
-    all.retain(|name, _| {
-        let is_lost = members.get(name).is_none();
-        lost += usize::from(is_lost);
-        !is_lost || !has_left(name) && lost <= LOST_MAX
-    });
+    all.retain(|name, it| members.get(name).is_some() || !is_gone(name, it.incarnation));
+    let mut lost = lost(all, members);
+    lost.sort_by_key(|(_, it)| Reverse((it.is_durable, it.incarnation)));
+    for (name, _) in lost.iter().skip(LOST_MAX) {
+        all.remove(name);
+    }
 }
 
-/// The names and addresses of the remembered members that the view lacks.
-pub(super) fn lost(all: &RememberedMembers, members: &Members) -> Vec<(NodeName, String)> {
+/// The remembered members that the view lacks.
+pub(super) fn lost(
+    all: &RememberedMembers,
+    members: &Members,
+) -> Vec<(NodeName, RememberedMember)> {
     let lost = all.iter().filter(|(name, _)| members.get(name).is_none());
-    lost.map(|(name, member)| (name.clone(), member.address.clone())).collect()
+    lost.map(|(name, member)| (name.clone(), member.clone())).collect()
 }

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,13 +21,14 @@ use super::expected::ExpectedMembers;
 use super::gossip::{Inbox, Saved};
 use super::gossip_socket::GossipSocket;
 use super::isolation;
-use super::member::{MemberState, SharedMembers};
+use super::member::{MemberState, Members, SharedMembers};
 use super::own_address::ProbeReplies;
 use super::partitions::Partitions;
 use super::problems::{self, Findings, Problem};
 use super::record::{self, NodeRecord};
-use super::remembered::{self, RememberedMembers};
+use super::remembered::{self, RememberedMember, RememberedMembers};
 use super::seeds::Lookup;
+use super::tombstones::Tombstone;
 use super::view::{GossipEntry, LocalNode, PeerLinkStatus, View};
 use super::{Load, own_address, seeds};
 
@@ -59,6 +60,7 @@ pub(super) struct MembershipInner {
     pub(super) seek: Notify,
     /// The round trip to the farthest member.
     pub(super) distance_us: AtomicU64,
+    pub(super) has_failed_to_join: AtomicBool,
     pending_queries: Mutex<HashMap<u64, PendingQuery>>,
 }
 
@@ -73,6 +75,7 @@ pub(super) struct Core {
     /// This node's record as chitchat has it.
     announced: Option<NodeRecord>,
     pub(super) isolated: Option<String>,
+    pub(super) has_had_link: bool,
     pub(super) problems: Vec<Problem>,
     refused: Option<(Refusal, Time)>,
     /// An incarnation of this node that others know, and that is at least as high as its own.
@@ -101,6 +104,15 @@ impl Core {
 
     pub(super) fn has_other_seeds(&self) -> bool {
         self.lookups.len() < self.seeds.len() || self.lookups.iter().any(Lookup::may_be_other)
+    }
+
+    pub(super) fn update_remembered(&mut self, members: &Members, unix_s: u64) {
+        remembered::update(&mut self.remembered, members, |name, incarnation| {
+            if self.view.has_left(name) {
+                self.view.tombstones.add(name, Tombstone { incarnation, unix_s });
+            }
+            self.view.tombstones.covers(name, incarnation)
+        });
     }
 
     /// Logs that no seed answers: once, and then rarely.
@@ -160,6 +172,7 @@ impl MembershipInner {
             load_published: None,
             announced: None,
             isolated: None,
+            has_had_link: false,
             problems: Vec::new(),
             refused: None,
             newer_incarnation: None,
@@ -184,6 +197,7 @@ impl MembershipInner {
             wake: Notify::new(),
             seek: Notify::new(),
             distance_us: AtomicU64::new(0),
+            has_failed_to_join: AtomicBool::new(false),
             pending_queries: Mutex::default(),
         }
     }
@@ -242,7 +256,7 @@ impl MembershipInner {
             changed
         });
         if changed {
-            remembered::update(&mut core.remembered, &merged.members, |it| core.view.has_left(it));
+            core.update_remembered(&merged.members, self.clock.unix_ms() / 1_000);
             self.gossip_socket.set_names(core.view.addresses());
         }
         if changed && before > 0 && self.live_peers() == 0 {
@@ -263,6 +277,9 @@ impl MembershipInner {
             .map(|(refusal, _)| problems::refused(&core.me.replica.name, refusal))
             .or_else(|| self.isolation_reason(&core.view, now))
             .or(unreachable);
+        let has_peers = core.has_other_seeds() || !self.config.remembered.is_empty();
+        let has_failed = has_peers && core.isolated.is_some() && !core.has_had_link;
+        self.has_failed_to_join.store(has_failed, Ordering::Relaxed);
         let unanswered = self.unanswered(core, alone, now).filter(|_| !is_unreachable);
         let has_far_seed =
             || seeds::addresses(&core.lookups).iter().any(|it| !it.ip().is_loopback());
@@ -381,8 +398,7 @@ impl MembershipInner {
                     _ = again.tick() => {
                         for (nonce, address) in &queried {
                             if got.iter().all(|reply| reply.address != *address) {
-                                let query = Control::Query { nonce: *nonce };
-                                self.gossip_socket.send_control(*address, &query).await;
+                                self.gossip_socket.send_query(*address, *nonce).await;
                             }
                         }
                     }
@@ -481,14 +497,14 @@ impl MembershipInner {
         found
     }
 
-    pub(super) fn lost(&self) -> Vec<(NodeName, String)> {
+    pub(super) fn lost(&self) -> Vec<(NodeName, RememberedMember)> {
         let members = self.members.borrow().clone();
         remembered::lost(&self.core.lock().remembered, &members)
     }
 
     /// Resolves the addresses of the remembered members that the view lacks.
     pub(super) async fn resolve_lost(&self) -> Vec<SocketAddr> {
-        let lost: Vec<_> = self.lost().into_iter().map(|(_, address)| address).collect();
+        let lost: Vec<_> = self.lost().into_iter().map(|(_, member)| member.address).collect();
         self.resolve(&lost).await
     }
 

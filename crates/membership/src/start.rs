@@ -20,6 +20,7 @@ use super::gossip_socket::{GossipSocket, GossipSocketConfig};
 use super::member::{Load, MemberState};
 use super::record::{FailedPaths, NodeRecord};
 use super::seal::Keyring;
+use super::search::Searcher;
 use super::seeds::OwnAddresses;
 use super::shared::{Core, MembershipInner, Reply};
 use super::view::{LocalNode, Timing, View};
@@ -113,6 +114,7 @@ async fn prepare(
             apps: None,
             is_settled: false,
             history_digest: None,
+            sentinel_names: String::new(),
             zone: config.zone.clone(),
             failed_paths: Some(FailedPaths::of([])),
         },
@@ -153,8 +155,14 @@ struct SeedReport {
 async fn query_seeds(shared: &MembershipInner) -> Result<SeedReport, MembershipError> {
     let mut found = SeedReport::default();
     for left in (0..QUERIES).rev() {
-        let seeds = shared.resolve(&shared.config.seeds_at_start()).await;
-        let replies = shared.query(&seeds, QUERY_WITHIN, seeds.len()).await;
+        let (seeds, lost) =
+            tokio::join!(shared.resolve(&shared.config.seeds), shared.resolve_lost());
+        let all = Vec::from_iter(BTreeSet::from_iter([&seeds[..], &lost].concat()));
+        let mut replies = shared.query(&all, QUERY_WITHIN, all.len()).await;
+        replies.retain(|reply| {
+            seeds.contains(&reply.address)
+                || Searcher::of(&shared.config, &shared.core.lock()).knows(reply)
+        });
         let heard = replies.iter().map(|reply| reply.answer.highest);
         let highest = heard.filter(|heard| *heard < INCARNATION_MAX).max().unwrap_or(0);
         found.highest = found.highest.max(Incarnation(highest));

@@ -101,6 +101,8 @@ impl Setting {
             message_max: 64 << 10,
             incarnations: self.incarnations,
             remembered: Default::default(),
+            raft_id: 0,
+            former_name: None,
             zone: String::new(),
         };
         let supervisor = Supervisor::new(Shutdown::new());
@@ -291,16 +293,39 @@ async fn member_down_for_long_is_forgotten() {
 async fn forgotten_member_is_found_without_seeds() {
     let a = Setting { forget_after: Duration::from_secs(1), ..node("a") }.start().await;
     let b = node("b").seeds(&[a.address]).start().await;
-    all_see(&[&a, &b], "a ready, b ready").await;
+    let control = RaftMembership { id: 2, durable: true, group: None, format: 1 };
+    b.handle.set_control(control);
+    eventually("a has the id", || async {
+        a.handle.remembered().get(&b.name).filter(|it| it.raft_id == 2).map(drop)
+    })
+    .await;
     let address = b.kill().await;
     all_see(&[&a], "a ready").await;
-    assert_eq!(a.handle.lost(), [(name("b"), address.to_string())]);
+    assert_eq!(a.handle.lost()[0].1.address, address.to_string());
     let renamed = Setting { address: Some(address), ..node("c") }.start().await;
+    renamed.handle.set_control(control);
     all_see(&[&a, &renamed], "a ready, c ready").await;
     assert_eq!(a.handle.lost(), [], "another member has its address");
     renamed.handle.leave().await;
     all_see(&[&a], "a ready").await;
     assert_eq!(a.handle.lost(), [], "it has left");
+}
+
+#[tokio::test]
+async fn removal_reaches_nodes_that_missed_it() {
+    let (a, b, c) = three().await;
+    c.kill().await;
+    all_see(&[&a, &b], "a ready, b ready, c down").await;
+    assert!(a.handle.forget(&name("c")));
+    let d = node("d").seeds(&[a.address]).start().await;
+    all_see(&[&a, &b, &d], "a ready, b ready, d ready").await;
+    let knows = |node: &Node| node.handle.shared.core.lock().view.tombstones.iter().count() == 1;
+    eventually("d has the removal", || async { knows(&d).then_some(()) }).await;
+    assert_eq!((b.handle.lost(), d.handle.lost()), (vec![], vec![]));
+    let c = node("c").seeds(&[d.address]).start().await;
+    all_see(&[&a, &b, &c, &d], "a ready, b ready, c ready, d ready").await;
+    c.kill().await;
+    all_see(&[&a, &b, &d], "a ready, b ready, c down, d ready").await;
 }
 
 #[tokio::test]

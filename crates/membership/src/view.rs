@@ -27,6 +27,7 @@ use super::LinkEvidence;
 use super::envelope::{Holder, Refusal};
 use super::member::{Member, MemberNetwork, MemberState, Members, SharedMembers};
 use super::record::NodeRecord;
+use super::tombstones::Tombstones;
 
 /// A tick that is this late shows that the node was paused or overloaded.
 const LATE: Duration = Duration::from_secs(1);
@@ -44,6 +45,7 @@ pub(super) struct View {
     floors: BTreeMap<NodeName, (Incarnation, Time)>,
     /// The names in `floors` whose incarnation has announced its end.
     left: BTreeSet<NodeName>,
+    pub(super) tombstones: Tombstones,
     last_tick: Time,
     awake: Awake,
     muted_until: Option<Time>,
@@ -68,6 +70,7 @@ impl View {
             holders: BTreeMap::new(),
             floors: BTreeMap::new(),
             left: BTreeSet::new(),
+            tombstones: Tombstones::default(),
             last_tick: now,
             awake: Awake::ZERO,
             muted_until: None,
@@ -349,13 +352,15 @@ impl View {
             down.map(|why| was_down.filter(|_| why != Down::Unreachable).unwrap_or(now));
         let forgotten =
             down_since.is_some_and(|since| now.since(since) >= self.timing.forget_after);
-        if forgotten && !muted {
+        let is_removed = down.is_some() && self.tombstones.covers(name, key.incarnation);
+        if is_removed || forgotten && !muted {
             self.forget(name, key.incarnation, now);
             return None;
         }
         let replica = Replica { name: name.clone(), incarnation: key.incarnation };
         let mut member = member(&replica, record, seen.since);
         member.network.is_unreachable = down == Some(Down::Unreachable);
+        member.network.silent_since = down_since.filter(|_| down == Some(Down::Silent));
         member.network.is_slow = down.is_none() && seen.path.is_slow(now);
         member.network.is_relayed = !seen.path.is_direct() && seen.path.linked_for(now).is_some();
         if let Some(down) = down {
@@ -607,6 +612,7 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         network: MemberNetwork {
             zone: record.zone.clone(),
             history_digest: record.history_digest,
+            sentinel_names: record.sentinel_names.clone(),
             ..MemberNetwork::default()
         },
         me: false,

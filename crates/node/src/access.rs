@@ -22,13 +22,13 @@ use waxwing_rights::jwks::{JwkSet, PublishedKeys, PublishedSet};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{Clock, Shutdown};
 
-/// With `security.stale_keys = "refuse"`, the node accepts cluster keys for this time after it last
-/// had a Raft leader.
+/// With `security.stale_keys = "refuse"`, the node accepts cluster keys for this time after a Raft
+/// leader has last confirmed its copy of the state.
 const STALE_AFTER: Duration = Duration::from_secs(10);
 /// The shortest time between two updates. An update may check every client.
 const UPDATE_INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// How often the node checks whether there is a leader.
-const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How often the node checks whether its copy is confirmed.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a node may take to receive the cluster's keys. Only then does it report that there are
 /// none.
 const LEARN_TIME_MAX: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ struct AccessState {
     file: Option<Arc<AccessPolicy>>,
     /// The broker has all changes of the Raft state up to here.
     seen: ChangeCursor,
-    /// Whether cluster keys are refused, because there is no leader.
+    /// Whether cluster keys are refused, because the copy of the Raft state may be outdated.
     closed: bool,
     /// How many cluster keys have the id of a key in the file. Ids are random, so this happens only
     /// after a manual change or with the state of another group.
@@ -173,11 +173,10 @@ impl AccessUpdater {
         }
     }
 
-    /// Applies changes of the Raft state and of the leader. `led` is the last time at which there
-    /// was a leader.
-    fn refresh(&self, led: Option<Time>) {
-        let is_led = led.is_some_and(|at| self.clock.now().since(at) < STALE_AFTER);
-        let closed = self.stale_keys == StaleKeys::Refuse && !is_led;
+    /// Applies changes of the Raft state. `confirmed` is the time of its last confirmation.
+    fn refresh(&self, confirmed: Option<Time>) {
+        let is_recent = confirmed.is_some_and(|at| self.clock.now().since(at) < STALE_AFTER);
+        let closed = self.stale_keys == StaleKeys::Refuse && !is_recent;
         self.apply(&mut self.current.lock(), closed);
     }
 
@@ -196,10 +195,12 @@ impl AccessUpdater {
         }
         if current.closed != closed && closed {
             log::warn!(
-                "no Raft leader for 10 s: new clients with cluster keys are refused until there is one (security.stale_keys)"
+                "no Raft leader has confirmed this node's keys for 10 s: new clients with cluster keys are refused until one does (security.stale_keys)"
             );
         } else if current.closed != closed {
-            log::info!("there is a Raft leader: cluster keys are accepted again");
+            log::info!(
+                "a Raft leader has confirmed this node's keys: cluster keys are accepted again"
+            );
         }
         current.closed = closed;
         let ended = self.set(current, changes.as_ref());
@@ -233,20 +234,19 @@ impl AccessUpdater {
     /// Runs until the shutdown.
     pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
         let mut changes = self.control.changes();
-        let mut tick = self.clock.ticks(LEADER_CHECK_INTERVAL);
-        let (began, mut led, mut is_logged) = (self.clock.now(), None, false);
+        let mut tick = self.clock.ticks(CHECK_INTERVAL);
+        let (began, mut confirmed, mut is_logged) = (self.clock.now(), None, false);
         loop {
             let is_change = tokio::select! {
                 _ = tick.tick() => false,
                 _ = changes.changed() => true,
                 () = shutdown.cancelled() => return,
             };
-            if self.control.is_led() {
-                led = Some(self.clock.now());
-            }
-            self.refresh(led);
+            // A node that changes its group keeps its earlier copy for a moment.
+            confirmed = confirmed.max(self.control.confirmed_at());
+            self.refresh(confirmed);
             let rejects_everyone = self.broker.authenticator().report().rejects_everyone();
-            let has_learned = led.is_some() || self.clock.now().since(began) > LEARN_TIME_MAX;
+            let has_learned = confirmed.is_some() || self.clock.now().since(began) > LEARN_TIME_MAX;
             if rejects_everyone && has_learned && !is_logged {
                 log::error!("no client can connect: {NO_KEYS}");
             }

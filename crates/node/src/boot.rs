@@ -5,10 +5,12 @@
 //! refused.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::Context as _;
 use tokio::net::TcpListener;
+use waxwing_base::types::NodeName;
 use waxwing_broker::{Authenticator, Broker};
 use waxwing_changes::{Changes, ChangesDeps};
 use waxwing_config::Config;
@@ -83,6 +85,10 @@ pub(super) async fn start(
     let mut membership = MembershipConfig::new(&config, addresses.clone(), store);
     if let Some(data_dir) = &config.node.data_dir {
         membership.remembered = MembersFile::new(data_dir).read(&control_store);
+        membership.raft_id = control_store.identity().raft_id;
+        let own = control_store.members().find(|(id, _)| **id == membership.raft_id);
+        let name = own.and_then(|(_, member)| NodeName::parse(&member.name).ok());
+        membership.former_name = name.filter(|name| *name != config.node.name);
         // A node that has lost its store must not start a second group beside its members.
         control_config.has_seeds |= !membership.remembered.is_empty();
     }
@@ -457,6 +463,18 @@ fn start_control(parts: &Arc<Parts>, control: &Control) {
 /// listens on.
 fn advertised(config: &Config, bound: Bound) -> Addresses {
     let configured = &config.advertise;
+    // Without a setting, both Redis ports have the same host.
+    let redis_plain = bound.redis.map(|plain| match (&configured.redis, bound.redis_cluster) {
+        (None, Some(cluster)) if plain.ip().is_unspecified() => {
+            SocketAddr::new(cluster.ip(), plain.port()).to_string()
+        }
+        (None, _) => plain.to_string(),
+        (Some(redis), None) => redis.clone(),
+        (Some(redis), Some(_)) => {
+            let host = redis.rsplit_once(':').map_or(redis.as_str(), |(host, _)| host);
+            format!("{host}:{}", plain.port())
+        }
+    });
     Addresses {
         grpc: configured.grpc.clone().unwrap_or_else(|| bound.grpc.to_string()),
         peer: configured.peer.clone().unwrap_or_else(|| bound.peer.to_string()),
@@ -469,6 +487,9 @@ fn advertised(config: &Config, bound: Bound) -> Addresses {
             .redis_cluster
             .or(bound.redis)
             .map(|addr| configured.redis.clone().unwrap_or_else(|| addr.to_string()))
+            .unwrap_or_default(),
+        redis_plain: redis_plain
+            .map(|derived| configured.redis_plain.clone().unwrap_or(derived))
             .unwrap_or_default(),
     }
 }

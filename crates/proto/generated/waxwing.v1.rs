@@ -310,7 +310,8 @@ pub struct PublishResponse {
     #[prost(uint64, tag = "3")]
     pub subscriptions: u64,
     /// Interested members without an answer in time, or without a request. On a topic with history,
-    /// CONFIRM_CLUSTER needs the answers of all members. Members that are down don't count.
+    /// CONFIRM_CLUSTER needs the answers of all members. A member that is down counts only while the
+    /// message waits for it, as behind a cut link.
     #[prost(uint32, tag = "4")]
     pub unknown: u32,
     #[prost(message, repeated, tag = "5")]

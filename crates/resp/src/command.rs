@@ -47,6 +47,7 @@ pub(super) enum Verb {
     Role,
     Script,
     Select,
+    Sentinel,
     Spublish,
     Ssubscribe,
     Subscribe,
@@ -160,7 +161,7 @@ mod tests {
                 assert_eq!(Verb::of(name.as_bytes()), Some(spec.verb), "{name}");
             }
         }
-        for name in ["", "publis", "publishe", "sentinel", "get", &"a".repeat(100)] {
+        for name in ["", "publis", "publishe", "sentinels", "get", &"a".repeat(100)] {
             assert_eq!(Verb::of(name.as_bytes()), None, "{name:?}");
         }
     }

@@ -23,6 +23,7 @@ mod print;
 #[cfg(test)]
 mod replies;
 mod script;
+mod sentinel;
 mod server;
 mod server_info;
 mod session;
@@ -40,7 +41,7 @@ use waxwing_base::types::{Namespace, Time};
 use waxwing_broker::{Broker, EventEncoder, GoAway, Welcome};
 use waxwing_config::RedisConfig;
 use waxwing_config::limits::LimitsHandle;
-use waxwing_membership::MembershipHandle;
+use waxwing_membership::{MemberState, MembershipHandle};
 use waxwing_pubsub::Copies;
 use waxwing_router::RouterHandle;
 use waxwing_runtime::supervise::descriptors::Descriptors;
@@ -50,6 +51,7 @@ use waxwing_status::StatusHandle;
 
 use clients::Clients;
 use script::ScriptCache;
+use sentinel::switches::Switches;
 use slot_moves::SlotSubscribers;
 
 /// The front's name in metrics and reports.
@@ -87,6 +89,7 @@ struct RespInner {
     deps: RespDeps,
     clients: Clients,
     slot_subscribers: SlotSubscribers,
+    switches: Switches,
     scripts: ScriptCache,
     /// Number of connections, including unauthenticated ones.
     connections: AtomicUsize,
@@ -113,6 +116,7 @@ impl RespFront {
             deps,
             clients: Clients::default(),
             slot_subscribers: SlotSubscribers::default(),
+            switches: Switches::default(),
             scripts: ScriptCache::default(),
             connections: AtomicUsize::new(0),
             descriptors: Descriptors::of_process(),
@@ -155,6 +159,12 @@ impl RespInner {
             bound == local || bound.ip().is_unspecified() && bound.port() == local.port()
         };
         self.deps.cluster_address.is_some_and(is_local) && self.layout(local).has_other_nodes()
+    }
+
+    /// Whether the node has not joined its peers yet, so that its publishes would miss them.
+    fn is_loading(&self) -> bool {
+        let is_starting = || self.deps.membership.me().state == MemberState::Joining;
+        !self.deps.broker.is_ready() && is_starting() || self.deps.membership.has_failed_to_join()
     }
 
     /// Whether clients must authenticate.

@@ -15,6 +15,7 @@ use super::command::advice;
 use super::connection::ClientSession;
 use super::frame::Command;
 use super::script::ScriptCache;
+use super::sentinel::SentinelLayout;
 use super::server_info::{NodeInfo, NodeStats, ServerStats};
 use super::session::{AuthFailure, ServerContext};
 use super::{RespDeps, RespInner};
@@ -91,7 +92,7 @@ impl ServerContext for NodeContext<'_> {
             id: self.shared.id.clone(),
             port: self.local.port(),
             uptime_s: (deps.clock.now() - self.shared.started).as_secs(),
-            is_ready: deps.broker.is_ready(),
+            is_ready: !self.is_loading(),
         }
     }
 
@@ -125,6 +126,18 @@ impl ServerContext for NodeContext<'_> {
 
     fn cluster(&self) -> ClusterLayout {
         self.shared.layout(self.local)
+    }
+
+    fn is_loading(&self) -> bool {
+        self.shared.is_loading()
+    }
+
+    fn sentinel(&self, name: &[u8]) -> (SentinelLayout, Vec<String>) {
+        if !name.is_empty() {
+            self.shared.note_master_name(self.namespace(), name);
+        }
+        let layout = SentinelLayout::new(&self.shared.deps.membership.members());
+        (layout, self.shared.master_names(self.namespace()))
     }
 
     fn note_unsupported(&self, name: &'static str, command: Command<'_>) {

@@ -13,7 +13,7 @@ use waxwing_runtime::supervise::descriptors::Descriptor;
 use waxwing_runtime::supervise::{Shutdown, Task};
 
 use super::acceptor::Acceptor;
-use super::{RespInner, slot_moves};
+use super::{RespInner, sentinel, slot_moves};
 
 /// Time that clients have to read their last messages when the node stops.
 const STOP_GRACE: Duration = Duration::from_secs(1);
@@ -32,6 +32,7 @@ pub(super) async fn run(shared: &Arc<RespInner>, listeners: Vec<TcpListener>, sh
         Ok(ended) => tokio::select! {
             () = ended => {}
             () = slot_moves::run(shared) => {}
+            () = sentinel::switches::run(shared) => {}
         },
         Err(error) => return log::error!(%error, "can't accept connections on the Redis port"),
     }

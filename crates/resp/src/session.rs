@@ -30,6 +30,7 @@ use super::command::{self, Spec, Unsupported, Verb};
 use super::frame::Command;
 use super::print::Printer;
 use super::script::{ScriptCache, ScriptCall};
+use super::sentinel::SentinelLayout;
 use super::server_info;
 
 /// Kind of a subscription. Each kind has its own count and acknowledgement.
@@ -107,7 +108,12 @@ pub(super) trait ServerContext {
     fn note_unsupported(&self, name: &'static str, command: Command<'_>);
     fn node(&self) -> server_info::NodeInfo;
     fn server_stats(&self) -> server_info::ServerStats;
+    /// Whether the node has not joined its peers yet.
+    fn is_loading(&self) -> bool;
     fn cluster(&self) -> ClusterLayout;
+    /// Records the master name of a command, unless it is empty. Returns the nodes, and the master
+    /// names that the client may see.
+    fn sentinel(&self, name: &[u8]) -> (SentinelLayout, Vec<String>);
     /// Returns the client's namespace.
     fn namespace(&self) -> &Namespace;
     fn scripts(&self) -> &ScriptCache;

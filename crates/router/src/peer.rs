@@ -44,6 +44,8 @@ pub(super) struct PeerState {
     pub(super) linked: AtomicBool,
     /// The membership reports the peer as down, or doesn't list it. See `may_receive`.
     is_down: AtomicBool,
+    /// The peer is down, and nothing proves its death. So its link may only be cut.
+    is_silent: AtomicBool,
     is_slow: AtomicBool,
     pub(super) state: Mutex<PeerInner>,
     pub(super) forwarded: Forwarded,
@@ -188,6 +190,14 @@ impl PeerState {
         self.is_linked() || !self.is_down.load(Ordering::Relaxed)
     }
 
+    pub(super) fn is_silent(&self) -> bool {
+        self.is_silent.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_silent(&self, is_silent: bool) {
+        self.is_silent.store(is_silent, Ordering::Relaxed);
+    }
+
     /// Whether the membership reports the peer as slow.
     pub(super) fn is_slow(&self) -> bool {
         self.is_slow.load(Ordering::Relaxed)
@@ -231,6 +241,7 @@ impl PeerState {
             send_queue: RwLock::default(),
             linked: AtomicBool::new(false),
             is_down: AtomicBool::new(false),
+            is_silent: AtomicBool::new(false),
             is_slow: AtomicBool::new(false),
             state: Mutex::default(),
             forwarded: Forwarded {

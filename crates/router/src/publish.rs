@@ -71,7 +71,8 @@ pub struct Published {
     /// to.
     pub subscriptions: u64,
     /// Interested members without an answer, either in time or because none was requested. A topic
-    /// with history needs the answers of all members. Members that are down don't count.
+    /// with history needs the answers of all members. A member that is down counts only if the
+    /// messages wait for it in a queue.
     pub unknown: u32,
     /// With `Confirm::Cluster`, one entry for this node, then one for each other live member.
     pub trace: Vec<MemberTrace>,
@@ -233,9 +234,9 @@ struct InterestedPeer {
 
 impl InterestedPeer {
     /// Whether the messages may have reached the peer, or may reach it later. `false` if the peer
-    /// was already down.
+    /// is dead.
     fn is_expected(&self) -> bool {
-        self.linked || self.peer.may_receive()
+        self.linked || self.peer.may_receive() || self.is_queued && self.peer.is_silent()
     }
 }
 

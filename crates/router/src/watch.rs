@@ -69,6 +69,10 @@ impl Router {
         }
         for peer in self.peers.all().iter() {
             peer.set_live(view.get(&peer.name).is_some_and(|member| member.state.is_live()));
+            let network = view.get(&peer.name).map(|member| &member.network);
+            peer.set_silent(
+                network.is_some_and(|it| it.silent_since.is_some() || it.is_unreachable),
+            );
             if let Some(member) = view.get(&peer.name) {
                 peer.set_slow(member.network.is_slow);
                 let mut state = peer.state.lock();

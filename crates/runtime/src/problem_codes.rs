@@ -72,8 +72,8 @@ problem_codes! {
         "Clients need a key, but neither the access file nor the cluster has one.",
         "Run `waxwing key create --admin --file access.toml`, then restart this node with `--access-file access.toml`.";
     STALE_KEYS = Error "stale_keys",
-        "This node has no Raft leader, and `security.stale_keys` is `refuse`. It rejects new clients with keys stored in the cluster.",
-        "Start the missing voters. `waxwing control status` lists them.";
+        "No Raft leader has confirmed this node's keys for 10 seconds, and `security.stale_keys` is `refuse`. It rejects new clients with keys stored in the cluster.",
+        "Start the missing voters. `waxwing control status` lists them. If all run, check this node's disk and network.";
     RULES_UNKNOWN = Error "rules_unknown",
         "This node has no copy of the Raft state, so it may lack topic rules. It refuses the clients of namespaces that its access file does not name.",
         "Start the missing nodes. If they are lost for good, see [A node without the rules](../operations.md#a-node-without-the-rules).";
@@ -128,11 +128,14 @@ problem_codes! {
     MEMBERS_MISSING = Warning "members_missing",
         "The cluster has fewer live members than `cluster.expect`.",
         "Start the missing nodes. If one runs alone, run `waxwing join ADDRESS` on its host.";
+    CUT_OFF = Warning "cut_off",
+        "All peers of this node have fallen silent at once, so its own network may have failed. It still serves its clients.",
+        "Check the network of its host. If the other nodes see each other, send the clients there.";
     MEMBER_DOWN = Warning "member_down",
-        "A member does not respond.",
+        "A member does not respond. A member without a data directory is not reported while `cluster.expect` is set and met.",
         "Look at its host: does the node run, and what is at the end of its log?";
     MEMBER_LOST = Warning "member_lost",
-        "A former member has not left, and has been down for `cluster.forget_after` or since this node started. This node keeps searching for it.",
+        "A former member has not left, and has been down for `cluster.forget_after` or since this node started. This node keeps searching for it. A member without a data directory is not reported while `cluster.expect` is set and met.",
         "Start the node, or repair the network to it. If it is gone for good, run `waxwing leave NAME`.";
     DISK_FULL = Warning "disk_full",
         "The disk of the data directory is full, so this node can't store namespaces, keys, leases or history.",
@@ -171,7 +174,7 @@ problem_codes! {
         "This node's peer address is on loopback, but its seeds are not.",
         "Set `listen.peer` and `advertise.peer` to an address that other hosts reach.";
     CONTROL_LAGGING = Warning "control_lagging",
-        "A member has lacked entries of the Raft log for 10 seconds, so it may lack keys, rules and removals.",
+        "For 10 seconds, a member has lacked entries of the Raft log, or the leader has not confirmed its copy. So it may lack keys, rules and removals.",
         "Check the disk of its host, and the network between it and the Raft leader.";
     CONTROL_NO_GROUP = Warning "control_no_group",
         "This node has no Raft group, so namespaces, keys and leases can't be changed.",

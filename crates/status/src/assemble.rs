@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use waxwing_broker::SessionCounts;
 use waxwing_link::{Direction, LinkState};
-use waxwing_membership::{Member, MemberState};
+use waxwing_membership::{Load, Member, MemberState};
 use waxwing_pubsub::history::Loss;
 use waxwing_runtime::supervise::{NamespaceLoad, TaskReport, TaskState};
 use waxwing_runtime::tls::certificate::date;
@@ -80,6 +80,7 @@ fn control(inputs: &StatusInputs) -> ControlStatus {
         leader: leader.map(|leader| leader.name.clone()).unwrap_or_default(),
         term: group.map_or(0, |group| group.term),
         quorum: group.is_some_and(|group| group.quorum),
+        fresh: group.is_some_and(|group| group.is_fresh),
         durable: report.durable,
         group: group.map(|group| group.group.to_string()).unwrap_or_default(),
         applied: group.map_or(0, |group| group.applied),
@@ -136,7 +137,9 @@ fn member(inputs: &StatusInputs, member: &Member) -> MemberStatus {
         _ if member.me => inputs.now.since(inputs.started),
         _ => inputs.now.since(member.since),
     };
-    let sessions = if member.me { inputs.sessions.attached } else { member.load.sessions };
+    // The clients of a member that is down may have moved, and then count for another one.
+    let load = if member.state == MemberState::Down { Load::default() } else { member.load };
+    let sessions = if member.me { inputs.sessions.attached } else { load.sessions };
     let mut problems: Vec<_> = member.problem.iter().cloned().collect();
     if let Some(orphaned) = inputs.presence.orphans.get(&member.name) {
         let left = orphaned.left.as_millis().div_ceil(1_000);
@@ -172,7 +175,7 @@ fn member(inputs: &StatusInputs, member: &Member) -> MemberStatus {
         up_s: up.as_secs_f64(),
         link: if member.me { LinkStatus::default() } else { link(inputs, member) },
         sessions,
-        presences: member.load.presences,
+        presences: load.presences,
         problems,
     }
 }

@@ -204,6 +204,8 @@ pub struct ControlStatus {
     pub term: u64,
     /// Whether namespaces, keys and leases can be changed, as far as this node knows.
     pub quorum: bool,
+    /// Whether a leader with a quorum has recently confirmed that this node's copy lacks nothing.
+    pub fresh: bool,
     /// Whether this node stores the state on disk.
     pub durable: bool,
     /// Id of the Raft group. Empty if this node has no group yet.

@@ -13,7 +13,7 @@ use waxwing_control::service::ControlReport;
 use waxwing_handlers::HandlersReport;
 use waxwing_link::{Direction, LinkReport, LinkState};
 use waxwing_live::LiveReport;
-use waxwing_membership::{Member, MemberState, Problem, SharedMembers};
+use waxwing_membership::{Member, MemberState, Problem, RememberedMember, SharedMembers};
 use waxwing_replicator::PresenceReport;
 use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::key::KeyHash;
@@ -77,8 +77,8 @@ pub(super) struct StatusInputs {
     pub interests_exchanged: bool,
     pub isolated: Option<String>,
     pub membership_problems: Vec<Problem>,
-    /// Names and peer addresses of former members that have not left.
-    pub lost: Vec<(NodeName, String)>,
+    /// Former members that have not left.
+    pub lost: Vec<(NodeName, RememberedMember)>,
     pub router: RouterReport,
     pub history: HistoryReport,
     pub presence: PresenceReport,

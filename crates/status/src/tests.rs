@@ -18,7 +18,7 @@ use waxwing_control::service::{ControlReport, GroupStatus};
 use waxwing_handlers::HandlersReport;
 use waxwing_link::{Direction, LinkReport, LinkState};
 use waxwing_live::LiveReport;
-use waxwing_membership::{Addresses, Load, Member, MemberState, Members};
+use waxwing_membership::{Addresses, Load, Member, MemberState, Members, RememberedMember};
 use waxwing_replicator::PresenceReport;
 use waxwing_router::{HistoryReport, RouterReport};
 use waxwing_runtime::supervise::{NamespaceLoad, TaskReport, TaskState};
@@ -142,12 +142,31 @@ fn group() -> GroupReport {
         leader: Some(RaftMember { name: "b".to_owned(), ..RaftMember::default() }),
         leads: false,
         quorum: true,
+        is_fresh: true,
+        unconfirmed_for: Duration::ZERO,
         voter: true,
         applied: 12,
         voters_problem: None,
         stopped: None,
         lagging: Vec::new(),
     }
+}
+
+fn member_mut<'a>(inputs: &'a mut StatusInputs, called: &str) -> &'a mut Member {
+    Arc::make_mut(&mut inputs.members).by_name.get_mut(&name(called)).unwrap()
+}
+
+/// Lets `b` and `c` fall silent at these seconds.
+fn silence(inputs: &mut StatusInputs, seconds: [u64; 2]) {
+    for (called, second) in ["b", "c"].into_iter().zip(seconds) {
+        set_state(inputs, called, MemberState::Down);
+        member_mut(inputs, called).network.silent_since = Some(Time::from_millis(second * 1_000));
+    }
+}
+
+fn lost(is_durable: bool) -> (NodeName, RememberedMember) {
+    let (address, incarnation) = ("10.0.0.4:7401".to_owned(), Incarnation(7));
+    (name("d"), RememberedMember { address, raft_id: 4, incarnation, is_durable })
 }
 
 fn set_state(inputs: &mut StatusInputs, called: &str, state: MemberState) {

@@ -116,7 +116,7 @@ SCENARIOS = {
     "commands that clients send on connect": [
         ("a", "CONFIG", "GET", "timeout"), ("a", "CONFIG", "GET", "databases"), ("a", "CONFIG", "GET", "slave-read-only"), ("a", "CONFIG", "GET", "replica-read-only"), ("a", "CONFIG", "GET", "nosuch"),
         ("a", "COMMAND", "INFO", "nosuch"), ("a", "COMMAND", "DOCS", "nosuch"), ("a", "HELLO", "3"), ("a", "CONFIG", "GET", "timeout"), ("a", "COMMAND", "INFO", "nosuch"), ("a", "COMMAND", "DOCS", "nosuch"),
-        ("a", "SENTINEL", "MASTERS"), ("a", "CLUSTER", "NOSUCH"), ("a", "DBSIZE"), ("a", "DBSIZE", "x"), ("a", "ROLE"),
+        ("a", "CLUSTER", "NOSUCH"), ("a", "DBSIZE"), ("a", "DBSIZE", "x"), ("a", "ROLE"),
     ],
     "commands that test suites send first": [("a", "SELECT", "9"), ("a", "FLUSHALL"), ("a", "flushall", "ASYNC"), ("a", "FLUSHDB"), ("a", "FLUSHALL", "NOSUCH"), ("a", "FUNCTION", "FLUSH"), ("a", "DEBUG", "LOG", "a line")],
     "CLIENT KILL": [

@@ -23,7 +23,7 @@ pub(super) const CLOSED: &str = "topic_off";
 pub(super) const UNKNOWN: &str = "rules_unknown";
 const TOPIC: &str = "closed:1";
 /// The keys of the access file. Only the namespace of the second one has an entry there.
-const OF_CLUSTER: u8 = 1;
+pub(crate) const OF_CLUSTER: u8 = 1;
 const OF_FILE: u8 = 2;
 /// A change of the rules waits 5 s for the other nodes.
 const CHANGE_WITHIN: Duration = Duration::from_secs(9);
@@ -57,7 +57,7 @@ pub(super) struct Progress {
 }
 
 /// The access file of all nodes. With its template, a node is ready only with the cluster's rules.
-pub(super) fn access() -> anyhow::Result<Arc<AccessPolicy>> {
+pub(crate) fn access() -> anyhow::Result<Arc<AccessPolicy>> {
     let key = |number: u8, namespace: &str| {
         let (id, text) = generate(&[number; RANDOM_LEN]);
         let hash = KeyHash::of(text.as_bytes());
@@ -72,7 +72,7 @@ pub(super) fn access() -> anyhow::Result<Arc<AccessPolicy>> {
     Ok(Arc::new(access.map_err(|errors| anyhow::anyhow!("{errors:?}"))?))
 }
 
-fn with_key<T>(number: u8, message: T) -> Request<T> {
+pub(crate) fn with_key<T>(number: u8, message: T) -> Request<T> {
     let mut request = Request::new(message);
     let header = format!("Bearer {}", generate(&[number; RANDOM_LEN]).1);
     request.metadata_mut().insert("authorization", header.parse().expect("a key is ASCII"));

@@ -19,7 +19,8 @@ redis_cluster = "{{any}}:7406""#;
 const REDIS_VARIABLES: &str = r#"
       WAXWING_LISTEN_REDIS: 0.0.0.0:7403
       WAXWING_LISTEN_REDIS_CLUSTER: 0.0.0.0:7406
-      WAXWING_ADVERTISE_REDIS: "{{redis_cluster}}""#;
+      WAXWING_ADVERTISE_REDIS: "{{redis_cluster}}"
+      WAXWING_ADVERTISE_REDIS_PLAIN: "{{redis}}""#;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Platform {

@@ -344,7 +344,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/deploy_starters.py scripts/checks/deploy_platform.py \
     scripts/checks/manual_site.py scripts/checks/frameworks/pusher_calls.py \
     scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
-    scripts/checks/database_workers.py \
+    scripts/checks/database_workers.py scripts/checks/clients/sentinel.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
     scripts/checks/contract.py scripts/checks/client_contract scripts/checks/alerts.py \

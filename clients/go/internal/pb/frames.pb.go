@@ -1597,7 +1597,8 @@ type PublishResponse struct {
 	// members are those that they announced last.
 	Subscriptions uint64 `protobuf:"varint,3,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
 	// Interested members without an answer in time, or without a request. On a topic with history,
-	// CONFIRM_CLUSTER needs the answers of all members. Members that are down don't count.
+	// CONFIRM_CLUSTER needs the answers of all members. A member that is down counts only while the
+	// message waits for it, as behind a cut link.
 	Unknown uint32         `protobuf:"varint,4,opt,name=unknown,proto3" json:"unknown,omitempty"`
 	Trace   []*MemberTrace `protobuf:"bytes,5,rep,name=trace,proto3" json:"trace,omitempty"`
 	// Nodes that keep the message for later readers. 0: the topic has no history.

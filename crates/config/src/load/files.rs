@@ -256,7 +256,13 @@ fn issue(
     let secrets = cluster.deriving_secrets();
     let secrets = secrets.map_err(|what| vec![InvalidValue { part: Part::Key, what }])?;
     let seeds: Vec<_> = secrets.iter().map(ClusterSecret::authority_seed).collect();
-    let advertised = [&advertise.grpc, &advertise.peer, &advertise.http, &advertise.redis];
+    let advertised = [
+        &advertise.grpc,
+        &advertise.peer,
+        &advertise.http,
+        &advertise.redis,
+        &advertise.redis_plain,
+    ];
     let advertised = advertised.into_iter().flatten().filter_map(|address| host_and_port(address));
     let bound = [Some(listen.grpc), listen.http, listen.redis, listen.redis_cluster, listen.web]
         .into_iter()

@@ -119,7 +119,7 @@ pub(super) const KEYS: &[Key] = &[
         "security",
         "stale_keys",
         "allow|refuse",
-        "Whether to accept new clients with keys stored in the cluster after 10 s without a Raft leader. Such a key may have been revoked.",
+        "Whether to accept new clients with keys stored in the cluster when no Raft leader has confirmed this node's copy for 10 s. Such a key may have been revoked.",
         |c, v| {
             c.security.stale_keys = match v.text()? {
                 "allow" => StaleKeys::Allow,
@@ -167,6 +167,21 @@ pub(super) const KEYS: &[Key] = &[
                 OnGap::Disconnect => "disconnect",
             })
         },
+    ),
+    Key::new(
+        "redis",
+        "sentinel_names",
+        "NAME,...",
+        "Master names that SENTINEL MASTERS lists. redis-py needs its name here. Other Sentinel clients send theirs, and may use any.",
+        |c, v| {
+            let names: Vec<String> = v.list()?.iter().map(ToString::to_string).collect();
+            if let Some(bad) = names.iter().find(|it| it.contains(char::is_whitespace)) {
+                return Err(format!("has {}; a master name has no spaces", quoted(bad)));
+            }
+            c.redis.sentinel_names = names;
+            Ok(())
+        },
+        |c| Toml::Array(c.redis.sentinel_names.iter().map(|it| text(it)).collect()),
     ),
     Key::new(
         "redis",

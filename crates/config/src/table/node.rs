@@ -218,6 +218,14 @@ pub(super) const KEYS: &[Key] = &[
         |c| text(c.advertise.redis.as_deref().unwrap_or_default()),
     )
     .detected(),
+    Key::new(
+        "advertise",
+        "redis_plain",
+        "HOST:PORT",
+        "Address of listen.redis that Sentinel clients receive for this node. Empty: the address for Redis cluster clients, with the port of listen.redis if listen.redis_cluster is set.",
+        |c, v| advertised(v).map(|it| c.advertise.redis_plain = it),
+        |c| text(c.advertise.redis_plain.as_deref().unwrap_or_default()),
+    ),
 ];
 
 fn name_wrong(got: &str) -> InvalidValue {

@@ -71,6 +71,8 @@ pub(super) enum RpcRequest {
     HasLeader,
     /// Requests whether a lease is held, from a group that grants none. Since version 0.5.0.
     IsHeld(LeaseKey),
+    /// Requests the last committed index, from a leader with a quorum. Since version 0.6.0.
+    CommitIndex,
 }
 
 impl RpcRequest {
@@ -85,7 +87,8 @@ impl RpcRequest {
             | Self::Recall
             | Self::Remember(_)
             | Self::HasLeader
-            | Self::IsHeld(_) => 1,
+            | Self::IsHeld(_)
+            | Self::CommitIndex => 1,
         }
     }
 }
@@ -114,6 +117,7 @@ pub(super) enum Reply {
     Remembered,
     HasLeader(bool),
     IsHeld(OtherLeases),
+    CommitIndex(Option<u64>),
 }
 
 /// What a group that grants no leases tells the group that does.

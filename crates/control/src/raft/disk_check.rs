@@ -9,6 +9,9 @@
 //! members must have answered too, or have had `ANSWER_MAX` to do so. An election needs that
 //! majority anyway, so the check delays it by one request. If a leader or candidate waits for this
 //! member, it must be among those that answered: a leader knows best.
+//!
+//! A leader with a current quorum replaces that majority, because the voters on this disk may have
+//! left. That quorum has every committed entry, and no later leader exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -51,6 +54,8 @@ enum Disk {
 struct Progress {
     since: Option<Time>,
     answered: BTreeSet<RaftId>,
+    /// The last caller, if it leads with a quorum.
+    leader: Option<RaftId>,
 }
 
 impl DiskCheck {
@@ -74,7 +79,8 @@ impl Witnesses {
         self.voters.iter().any(|id| *id != self.me)
     }
 
-    fn are_enough(&self, answered: &BTreeSet<RaftId>, waited: Duration) -> bool {
+    fn are_enough(&self, progress: &Progress, waited: Duration) -> bool {
+        let Progress { answered, leader, .. } = progress;
         let has_answered = |id: &&RaftId| **id == self.me || answered.contains(id);
         let has_majority = self.voters.iter().filter(has_answered).count() * 2 > self.voters.len();
         // The configuration on this disk may lack a new voter, and name those that have left.
@@ -82,7 +88,10 @@ impl Witnesses {
         let has_caller = self.caller.is_none_or(|id| answered.contains(&id));
         let limit = if self.has_other_voter() { ANSWER_MAX } else { LEARNERS_MAX };
         let is_complete = self.others.keys().all(|id| answered.contains(id));
-        has_caller && (has_majority || is_new_voter) && (is_complete || waited >= limit)
+        let is_leader = leader.is_some() && *leader == self.caller;
+        has_caller
+            && (has_majority || is_new_voter || is_leader)
+            && (is_complete || waited >= limit)
     }
 }
 
@@ -132,17 +141,22 @@ impl Network {
         let since = *progress.since.get_or_insert(started);
         while self.check.result.lock().is_none() {
             let now = self.clock.now();
-            if witnesses
-                .are_enough(&progress.answered, now.since(since).saturating_sub(self.margin()))
-            {
+            if witnesses.are_enough(&progress, now.since(since).saturating_sub(self.margin())) {
                 *self.check.result.lock() = Some(Disk::Current);
             } else if now.since(started) >= ANSWER_MAX + self.margin() {
                 return Err(Refused::Stopped("it is still checking its disk".to_owned()));
             } else if !self.ask_witnesses(&disk, &witnesses, &mut progress.answered).await {
+                progress.leader = self.caller_with_quorum(&witnesses).await;
                 tokio::time::sleep(PAUSE).await;
             }
         }
         self.checked()
+    }
+
+    async fn caller_with_quorum(&self, witnesses: &Witnesses) -> Option<RaftId> {
+        let (id, caller) = witnesses.others.get_key_value(&witnesses.caller?)?;
+        let reply = self.call(*id, caller, RpcRequest::CommitIndex, ANSWER_MAX).await;
+        matches!(reply, Ok(Reply::CommitIndex(Some(_)))).then_some(*id)
     }
 
     /// Requests what this member has confirmed from the witnesses that have not answered yet.

@@ -81,6 +81,9 @@ pub(super) struct GroupInner {
     /// The current problem with the voters, and since when it exists.
     voters_problem: Mutex<Option<(VotersProblem, Time)>>,
     lag: Mutex<Lag>,
+    started: Time,
+    /// See `Group::confirmed_at`.
+    pub(super) confirmed_at: Mutex<Option<Time>>,
     /// A snapshot that arrives in parts. There is only one at a time.
     pub(super) incoming: Mutex<Option<Incoming>>,
 }
@@ -103,6 +106,10 @@ pub struct GroupReport {
     /// As far as this member can know. A leader counts the members that answer it. Others check
     /// whether they hear from the leader.
     pub quorum: bool,
+    /// A leader with a quorum has recently confirmed that this member's copy lacks nothing.
+    pub is_fresh: bool,
+    /// The time since that confirmation, or else since this member has started.
+    pub unconfirmed_for: Duration,
     pub voter: bool,
     pub applied: u64,
     /// A problem with the voters that has lasted for some time.
@@ -166,6 +173,8 @@ impl Group {
                     grants_no_leases: AtomicBool::new(false),
                     voters_problem: Mutex::default(),
                     lag: Mutex::default(),
+                    started: clock.now(),
+                    confirmed_at: Mutex::default(),
                     incoming,
                 }),
             })
@@ -238,8 +247,8 @@ impl Group {
         let is_quiet = self.shared.is_quiet.load(Ordering::Relaxed);
         let silence_max = if is_quiet { QUIET_QUORUM_SILENCE_MS } else { QUORUM_SILENCE_MS };
         let name = |id| Some(membership.get_node(&id)?.name.clone());
-        let lagging =
-            self.shared.lag.lock().lagging(self.shared.clock.now()).filter_map(name).collect();
+        let now = self.shared.clock.now();
+        let lagging = self.shared.lag.lock().lagging(now).filter_map(name).collect();
         GroupReport {
             id: me,
             group: self.shared.network.group,
@@ -250,13 +259,18 @@ impl Group {
                 // A Raft that has stopped, as on a full disk, keeps its last metrics.
                 false
             } else if leads {
+                // The metrics stand still while openraft waits for the disk.
+                let age_max = Duration::from_millis(LEADER_SILENCE_MS + self.margin_ms());
                 last_ack_ms.is_some_and(|ms| ms <= silence_max + self.margin_ms())
+                    && self.shared.network.is_followed_within(age_max)
                     && self.shared.network.may_lead()
             } else {
                 // A learner never starts an election, so it keeps reporting the last leader it
                 // heard from.
                 leader.is_some() && self.has_heard()
             },
+            is_fresh: self.is_fresh(),
+            unconfirmed_for: now.since(self.confirmed_at().unwrap_or(self.shared.started)),
             voter: self.votes(me),
             applied: self.shared.reader.applied(),
             voters_problem: self.voters_problem(),

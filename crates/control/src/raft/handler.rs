@@ -40,11 +40,11 @@ impl Group {
 
     /// Whether the caller's name fits its id, in the configuration or as the only one in gossip. An
     /// unknown id is accepted, because this member may lack the configuration that added it. Any
-    /// name may check its disk.
+    /// name may check its disk and its copy.
     fn may_call(&self, call: &Call, caller: &str) -> bool {
         let config = self.shared.raft.metrics().borrow().membership_config.clone();
         config.membership().get_node(&call.from).is_none_or(|node| node.name == caller)
-            || matches!(call.request, RpcRequest::Recall)
+            || matches!(call.request, RpcRequest::Recall | RpcRequest::CommitIndex)
             || self.shared.network.transport.names_of(call.from) == [caller]
     }
 
@@ -138,6 +138,7 @@ impl Group {
                     next_token: state.next_token(),
                 })))
             }
+            RpcRequest::CommitIndex => Ok(Reply::CommitIndex(self.commit_index().await)),
             RpcRequest::Recall => Ok(Reply::Recalled(network.memory.of(from))),
         }
     }

@@ -33,6 +33,7 @@ use super::appends::{Appended, Appends, Span};
 use super::calls::{Call, Refused, Reply, RpcRequest, RpcTransport, SendError, SnapshotPart};
 use super::confirmed::{Confirmed, Memory};
 use super::disk_check::DiskCheck;
+use super::freshness::Accepted;
 use super::store::DurableProgress;
 use super::types::{Ballot, RaftId, RaftMember, TypeConfig};
 use crate::codec::{CodecError, Kind, open, seal_as};
@@ -75,6 +76,7 @@ pub(super) struct Network {
     pub(super) me: RaftId,
     pub(super) clock: Clock,
     pub(super) memory: Arc<Memory>,
+    pub(super) accepted: Arc<Accepted>,
     pub(super) check: Arc<DiskCheck>,
     /// The term in which this leader has paused, and the end of the pause.
     pub(super) pause: Arc<Mutex<(u64, Time)>>,
@@ -101,8 +103,18 @@ impl Network {
         clock: Clock,
     ) -> Self {
         let check = Arc::new(DiskCheck::new(disk));
-        let (memory, metrics) = (Arc::default(), Arc::default());
-        Self { transport, group, me, clock, memory, check, pause: Arc::default(), metrics }
+        let (memory, accepted, metrics) = (Arc::default(), Arc::default(), Arc::default());
+        Self {
+            transport,
+            group,
+            me,
+            clock,
+            memory,
+            accepted,
+            check,
+            pause: Arc::default(),
+            metrics,
+        }
     }
 
     pub(super) fn margin(&self) -> Duration {
@@ -207,9 +219,12 @@ impl Network {
         member: &RaftMember,
         rpc: AppendEntriesRequest<TypeConfig>,
     ) -> Appended {
-        let (span, committed) = (Span::of(&rpc), rpc.leader_commit);
+        let (span, committed, sent) = (Span::of(&rpc), rpc.leader_commit, self.clock.now());
         let reply = self.call(to, member, RpcRequest::Append(rpc), TRANSFER_MAX).await?;
         let Reply::Append(reply) = reply else { return Err(Failed::Other) };
+        if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
+            self.accepted.note(to, sent);
+        }
         let last = match reply {
             AppendEntriesResponse::Success => span.last,
             AppendEntriesResponse::PartialSuccess(last) => last,
@@ -254,11 +269,12 @@ impl RaftNetwork<TypeConfig> for Client {
         rpc: VoteRequest<RaftId>,
         _option: RPCOption,
     ) -> Result<VoteResponse<RaftId>, CallError<openraft::error::Infallible>> {
-        let vote = rpc.vote;
+        let (vote, sent) = (rpc.vote, self.network.clock.now());
         match self.call(RpcRequest::Vote(rpc), CALL_MAX).await {
             Ok(Reply::Vote(reply)) => {
                 if reply.vote_granted {
                     self.note(&Confirmed::vote(vote));
+                    self.network.accepted.note(self.to, sent);
                 }
                 Ok(reply)
             }

@@ -161,9 +161,9 @@ impl Store {
         &self.identity
     }
 
-    /// The other members in the last known configuration. Read them before `split`.
-    pub fn other_members(&self) -> impl Iterator<Item = (&RaftId, &RaftMember)> {
-        self.contents.membership.nodes().filter(|(id, _)| **id != self.identity.raft_id)
+    /// The members in the last known configuration. Read them before `split`.
+    pub fn members(&self) -> impl Iterator<Item = (&RaftId, &RaftMember)> {
+        self.contents.membership.nodes()
     }
 
     /// Binds the store to this group.

@@ -67,9 +67,11 @@ impl ClusterView {
         durable: bool,
         group: Option<GroupInfo>,
         has_copy: bool,
+        is_fresh: bool,
     ) {
         let group = group.map(|group| ControlGroup {
             lacks_copy: !has_copy,
+            is_fresh: Some(is_fresh),
             id: group.id.0,
             written: group.written,
             continues: group.continues.map(|continues| continues.0),

@@ -1,5 +1,5 @@
-//! Decides whether a copy of the Raft state or a vote is on its way to a live member. If so, the
-//! loss of another node could cost the state or the quorum.
+//! Decides whether a copy of the Raft state, its latest changes or a vote are on their way to a
+//! live member. If so, the loss of another node could cost the state or the quorum.
 //!
 //! Invariant: without a live majority, the wait is unlimited only while a member has a written
 //! state on its disk. Other clusters converge, because messages and presence need no quorum.
@@ -57,16 +57,25 @@ impl ControlInner {
         if let Some(member) = live.iter().find(lacks_copy) {
             return Some(no_copy(&member.name));
         }
+        let GroupReport { quorum, leader, is_fresh, lagging, .. } = group.report();
+        let freshness = |member: &Member| match (member.control?, group_of(member)?) {
+            _ if member.me => Some(is_fresh),
+            (control, own) if control.format < config.format || own.id != group.id().0 => None,
+            _ if lagging.iter().any(|name| name == member.name.as_str()) => Some(false),
+            (_, own) => own.is_fresh,
+        };
+        let stale = live.iter().find(|member| freshness(member) == Some(false));
+        let stale = stale.map(|it| format!("{} may lack changes of the Raft state", it.name));
         if !can_commit || config.members.len() == 1 {
-            return None;
+            // The voters in this node's copy may be outdated.
+            return stale.filter(|_| live.iter().any(|member| freshness(member) == Some(true)));
         }
-        let GroupReport { quorum, leader, .. } = group.report();
         let is_live = |name: &str| live.iter().any(|member| member.name.as_str() == name);
         if !quorum || !leader.is_some_and(|leader| is_live(&leader.name)) {
             return Some("Raft has no leader".to_owned());
         }
         // The members of another group can take no vote.
         let is_due = rivals.is_empty() && is_vote_due(&config, seen, now);
-        is_due.then(|| "a Raft vote moves to another node".to_owned())
+        is_due.then(|| "a Raft vote moves to another node".to_owned()).or(stale)
     }
 }

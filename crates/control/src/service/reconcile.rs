@@ -2,6 +2,7 @@
 //! and does it. Then it runs the leader's tasks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use super::super::raft::Group;
 use super::super::raft::bootstrap::{
     BootstrapConfig, Decision, GroupInfo, LiveMember, OwnGroup, WaitReason, decide,
 };
+use super::super::raft::freshness::CONFIRM_EVERY;
 use super::super::raft::group::QUIET_HEARTBEAT;
 use super::super::raft::group_config::has_all_members;
 use super::super::raft::leader_tasks::{LeaderTasks, Members as _};
@@ -56,6 +58,38 @@ pub(super) async fn run(shared: Arc<ControlInner>, shutdown: Shutdown) {
         () = reconcile_until(shared.clone(), shutdown) => {}
         () = send_quiet_heartbeats(&shared) => {}
         () = guard_elections(&shared) => {}
+        () = confirm_copy(&shared) => {}
+    }
+}
+
+/// Runs beside the rounds, because a round can wait for a disk that hangs.
+async fn confirm_copy(shared: &ControlInner) {
+    let mut changed = shared.changed.subscribe();
+    loop {
+        let Some(group) = shared.group() else {
+            // This cannot fail, because `shared` has the sender.
+            let _ = changed.changed().await;
+            continue;
+        };
+        let mut confirmed = pin!(group.confirm_copy());
+        let is_confirmed = loop {
+            tokio::select! {
+                is_confirmed = &mut confirmed => break is_confirmed,
+                // The last confirmation may expire meanwhile.
+                () = tokio::time::sleep(QUIET_HEARTBEAT) => shared.publish(),
+            }
+        };
+        shared.publish();
+        let is_replaced = async {
+            while shared.group().is_some_and(|current| current.id() == group.id()) {
+                let _ = changed.changed().await;
+                tokio::time::sleep(INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = shared.clock.next_tick(if is_confirmed { CONFIRM_EVERY } else { INTERVAL }) => {}
+            () = is_replaced => {}
+        }
     }
 }
 

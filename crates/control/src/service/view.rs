@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use waxwing_base::types::Time;
 use waxwing_membership::{Member, MemberState};
 use waxwing_rights::Quota;
 use waxwing_rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
@@ -90,6 +91,11 @@ impl ControlHandle {
     /// Index of the last applied entry, or 0.
     pub fn applied(&self) -> u64 {
         self.shared.reader().applied()
+    }
+
+    /// When a leader with a quorum last confirmed that this node's copy lacks nothing.
+    pub fn confirmed_at(&self) -> Option<Time> {
+        self.shared.group()?.confirmed_at()
     }
 
     /// Whether this member follows a leader with a majority of live voters, as far as it can know.

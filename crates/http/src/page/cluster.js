@@ -114,15 +114,16 @@ function nodeName(node) {
   ];
 }
 
-function nodeState(node) {
+function nodeState(node, isCutOff) {
   const isMissing = !node.answers && node.state !== "down";
   const clockAhead = Math.round(Math.abs(node.clock_ahead_ms) / 1000);
   const notes = [
     isMissing && `no figures: ${node.silence}`,
+    isCutOff && "cut off from its peers",
     clockAhead >= 5 && `its clock is ${clockAhead} s ${node.clock_ahead_ms > 0 ? "ahead" : "behind"}`,
   ].filter(Boolean);
   return [
-    sign(isMissing ? "warning" : (STATES[node.state] ?? "info"), false),
+    sign(isMissing || isCutOff ? "warning" : (STATES[node.state] ?? "info"), false),
     " ",
     node.state,
     notes.map(note => el("small", {}, ` ${note}`)),
@@ -130,7 +131,8 @@ function nodeState(node) {
 }
 
 // Nodes with trouble come first.
-function nodesTable(nodes, showsAll) {
+function nodesTable(nodes, problems, showsAll) {
+  const cutOff = problems.find(problem => problem.code === "cut_off")?.nodes ?? [];
   const isWell = node => node.state === "ready" && node.answers;
   const sorted = [...nodes].sort((one, other) => isWell(one) - isWell(other));
   const shown =
@@ -142,7 +144,7 @@ function nodesTable(nodes, showsAll) {
     const known = text => (node.answers ? text : "");
     return [
       nodeName(node),
-      nodeState(node),
+      nodeState(node, cutOff.includes(node.name)),
       node.state === "down" ? "" : bar(node.connections, most, number(node.connections)),
       known(rate(node.published)),
       known(`${Math.round(node.cpu * 100)}%`),
@@ -359,7 +361,7 @@ function showCluster({ latest, past, pointer, showsAllNodes }) {
   const counts = (all, meanings) => Object.keys(all).length > 0 && bars(all, meanings);
   const parts = [
     part("past", "Last 5 minutes", figures(latest, past, pointer)),
-    part("nodes", "Nodes", nodesTable(nodes, showsAllNodes)),
+    part("nodes", "Nodes", nodesTable(nodes, problems, showsAllNodes)),
     part("problems", "Problems", problems.length > 0 && problemList(problems), "No problems"),
     part("jobs", "Jobs", latest.has_database && jobsSection()),
   ];

@@ -32,6 +32,7 @@ fn record(state: MemberState) -> NodeRecord {
         apps: None,
         is_settled: false,
         history_digest: None,
+        sentinel_names: String::new(),
         failed_paths: None,
         zone: String::new(),
     }

@@ -175,8 +175,7 @@ mod tests {
     /// `w`ritten one, or one with `r`ules.
     fn peer((at, kind): (usize, char)) -> (NodeName, Member) {
         let name = NodeName::parse(&format!("n{at}")).unwrap();
-        let group =
-            ControlGroup { id: [1; 16], written: kind != 'e', continues: None, lacks_copy: false };
+        let group = ControlGroup { id: [1; 16], written: kind != 'e', ..ControlGroup::default() };
         let group = (kind != '-').then_some(group);
         let member = Member {
             name: name.clone(),

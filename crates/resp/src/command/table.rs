@@ -83,6 +83,15 @@ const DEBUG: &[Subcommand] = &[sub("help", 2), sub("log", 3)];
 const FUNCTION: &[Subcommand] = &[sub("flush", -2)];
 const SCRIPT: &[Subcommand] =
     &[sub("exists", -3), sub("flush", -2), sub("help", 2), sub("load", 3)];
+const SENTINEL: &[Subcommand] = &[
+    sub("get-master-addr-by-name", 3),
+    sub("help", 2),
+    sub("master", 3),
+    sub("masters", 2),
+    sub("replicas", 3),
+    sub("sentinels", 3),
+    sub("slaves", 3),
+];
 const PUBSUB_SUBCOMMANDS: &[Subcommand] = &[
     sub("channels", -2),
     sub("help", 2),
@@ -174,6 +183,9 @@ pub(super) static COMMANDS: &[Spec] = {
             .with(SCRIPT),
         row("select", V::Select, 2, CONNECTION, C)
             .docs("1.0.0", "No effect: all databases share the channels."),
+        row("sentinel", V::Sentinel, -2, FACTS, "sentinel")
+            .docs("2.8.4", "Names a ready node as the master, for any master name.")
+            .with(SENTINEL),
         row("spublish", V::Spublish, 3, PUBLISHING, P)
             .docs("7.0.0", "Publishes to a sharded channel on all nodes."),
         row("ssubscribe", V::Ssubscribe, -2, PUBSUB, P)

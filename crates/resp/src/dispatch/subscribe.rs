@@ -52,9 +52,11 @@ impl CommandBatch<'_> {
                 return Ok(());
             }
         };
+        let Connection { shared, entry, session, .. } = &*self.connection;
         if kind == Kind::Sharded {
-            let Connection { shared, entry, session, .. } = &*self.connection;
             shared.slot_subscribers.add(entry, session.attributes().name(), command);
+        } else {
+            shared.switches.add(entry.id, self.namespace(false), command);
         }
         for (name, result) in command.from(1).zip(&pending.results) {
             match result {

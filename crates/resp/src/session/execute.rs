@@ -3,7 +3,11 @@
 use super::{Action, Kind, SYNTAX, ServerContext, Session, number};
 use crate::command::{self, Verb};
 use crate::frame::Command;
-use crate::{cluster, server_info};
+use crate::{cluster, sentinel, server_info};
+
+/// Health checks fail at this prefix, and clients try again.
+const LOADING: &str =
+    "LOADING this node has not joined its cluster yet; try again, or see waxwing status";
 
 impl Session {
     /// Executes a valid command. `subcommand` is empty if there is none.
@@ -49,6 +53,7 @@ impl Session {
                 printer.bulk(b"pong");
                 printer.bulk(command.get(1));
             }),
+            Verb::Ping | Verb::Sentinel if context.is_loading() => self.reply_error(out, LOADING),
             Verb::Ping if command.len() == 1 => self.reply(out, |printer| printer.simple("PONG")),
             Verb::Ping | Verb::Echo => self.reply(out, |printer| printer.bulk(command.get(1))),
             Verb::Select => match number(command.get(1)) {
@@ -100,6 +105,12 @@ impl Session {
             }
             Verb::Config => {
                 self.reply(out, |printer| server_info::config(printer, subcommand, command))
+            }
+            Verb::Sentinel => {
+                let (layout, names) = context.sentinel(command.get(2));
+                self.reply(out, |printer| {
+                    sentinel::reply(printer, subcommand, command, &layout, &names)
+                });
             }
             Verb::Cluster => self.reply(out, |printer| {
                 let unix_ms = context.unix_us() / 1_000;

@@ -66,6 +66,14 @@ impl ServerContext for Node {
         ClusterLayout::new(&Members::default(), &self.node().id, endpoint)
     }
 
+    fn is_loading(&self) -> bool {
+        false
+    }
+
+    fn sentinel(&self, _: &[u8]) -> (crate::sentinel::SentinelLayout, Vec<String>) {
+        Default::default()
+    }
+
     fn namespace(&self) -> &Namespace {
         &self.namespace
     }
@@ -250,11 +258,7 @@ fn stack_exchange_redis_commands_work() {
     client.assert_reply("CONFIG GET nothing", "*0\r\n");
     client.assert_reply("ECHO 0123456789abcdef", "$16\r\n0123456789abcdef\r\n");
     client.assert_reply("TIME", "*2\r\n$10\r\n1763000000\r\n$6\r\n123456\r\n");
-    assert!(
-        client
-            .error("SENTINEL MASTERS")
-            .starts_with("ERR unknown command 'SENTINEL', with args beginning with: 'MASTERS' ")
-    );
+    assert!(client.error("SENTINEL MASTERS").starts_with("ERR no ready node"));
     assert!(client.error("GET __Booksleeve_TieBreak").contains("'get' is a data command"));
 }
 

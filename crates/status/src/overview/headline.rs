@@ -57,13 +57,15 @@ fn has_down_node(rows: &[ProblemRow]) -> bool {
     rows.iter().any(|row| row.problem.code == codes::MEMBER_DOWN.name)
 }
 
-/// The most urgent problem has the lowest value: an error before a warning, a node that is down
-/// before what follows from it, then what most nodes report, then what has lasted longest.
+/// The most urgent problem has the lowest value: an error before a warning, a cause before what
+/// follows from it, then what most nodes report, then what has lasted longest.
 fn urgency(row: &ProblemRow, has_down_node: bool) -> impl Ord + use<> {
     let is_one_of = |all: &[&ProblemCode]| all.iter().any(|code| code.name == row.problem.code);
     let severities = [Severity::Error, Severity::Warning, Severity::Info];
     let severity = severities.iter().position(|one| one.as_str() == row.problem.severity);
-    let kind = if is_one_of(&[codes::MEMBER_DOWN]) {
+    let kind = if is_one_of(&[codes::CUT_OFF]) {
+        -1
+    } else if is_one_of(&[codes::MEMBER_DOWN]) {
         0
     } else if is_one_of(&CAN_WAIT) {
         3

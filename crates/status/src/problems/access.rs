@@ -20,10 +20,10 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         add(codes::NO_KEYS, message.to_owned(), hint);
     } else if auth.rejects_cluster_keys && auth.cluster_keys > 0 {
         let message = format!(
-            "this node rejects the {} cluster keys because there is no Raft leader (security.stale_keys)",
+            "this node rejects the {} cluster keys because no Raft leader confirms them (security.stale_keys)",
             auth.cluster_keys
         );
-        let hint = "start the missing voters: waxwing control status lists them";
+        let hint = "start the missing voters: waxwing control status lists them; if all run, check the disk and the network of this node";
         add(codes::STALE_KEYS, message, hint);
     }
     if auth.overridden > 0 {

@@ -13,6 +13,8 @@ use crate::inputs::StatusInputs;
 /// A node without a Raft group is reported only after this time. Nodes normally create or join a
 /// group sooner.
 const NO_GROUP_WITHIN: Duration = Duration::from_secs(10);
+/// A copy without a confirmation is reported after this time, which exceeds an election.
+const UNCONFIRMED_MAX: Duration = Duration::from_secs(10);
 const EFFECT_WITHOUT_QUORUM: &str =
     "publish, subscribe and presence work; namespaces, keys and leases can't be changed";
 
@@ -33,6 +35,14 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         }
         return;
     };
+    let is_fresh = |member: &Member| {
+        let other = member.control.and_then(|control| control.group);
+        other.is_some_and(|it| it.id == group.group.0 && it.is_fresh == Some(true))
+    };
+    let others_have_leader = inputs.members.live_peers().any(is_fresh);
+    let own_hint =
+        format!("check the disk on {}, and its network to the Raft leader", place(&inputs.me));
+    let is_unconfirmed = !group.is_fresh && group.unconfirmed_for >= UNCONFIRMED_MAX;
     if let Some(why) = &group.stopped {
         let message = format!("Raft has stopped on this node: {why}");
         let me = place(&inputs.me);
@@ -45,6 +55,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let network =
             "check the network to the members that are slow or unreachable: waxwing members";
         let hint = if inputs.members.iter().any(is_cut) { network } else { hint };
+        let hint = if is_unconfirmed && others_have_leader { &own_hint } else { hint };
         add(codes::CONTROL_NO_QUORUM, message, hint);
     } else if let Some(problem) = group.voters_problem {
         let name = group.leader.as_ref().map(|leader| leader.name.as_str());
@@ -70,6 +81,16 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             ),
         };
         add(code, message.to_owned(), &hint);
+    }
+    if is_unconfirmed && group.stopped.is_none() && (group.quorum || others_have_leader) {
+        let message =
+            "no Raft leader confirms the log of this node, so it may lack keys, rules and removals";
+        all.push(problem(
+            codes::CONTROL_LAGGING,
+            inputs.me.name.as_str(),
+            message.to_owned(),
+            own_hint,
+        ));
     }
     let lags = |member: &&Member| group.lagging.iter().any(|name| name == member.name.as_str());
     for member in inputs.members.iter().filter(lags) {

@@ -1,11 +1,16 @@
 //! Problems with the other members, and with the links to them.
 
+use std::time::Duration;
+
 use waxwing_link::{Direction, LinkState};
-use waxwing_membership::{Member, MemberState};
+use waxwing_membership::{Member, MemberState, RememberedMember};
 
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
 use crate::inputs::{StatusInputs, link_state};
+
+/// Peers that are found down within this time have probably fallen silent together.
+const TOGETHER: Duration = Duration::from_secs(5);
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if inputs.live() < inputs.node.expect {
@@ -20,7 +25,11 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         );
         all.push(problem(codes::MEMBERS_MISSING, "", message, hint));
     }
-    for (name, address) in &inputs.lost {
+    all.extend(cut_off(inputs));
+    // A member without a disk has no state, so any other node replaces it.
+    let is_complete = (1..=inputs.live()).contains(&inputs.node.expect);
+    let lost = inputs.lost.iter().filter(|(_, member)| member.is_durable || !is_complete);
+    for (name, RememberedMember { address, .. }) in lost {
         let message = format!("the former member {name} does not answer at {address}");
         let hint = format!(
             "start it, or check the network; if it is gone for good, run: waxwing leave {name}"
@@ -28,13 +37,16 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         all.push(problem(codes::MEMBER_LOST, name.as_str(), message, hint));
     }
     for member in inputs.members.iter().filter(|member| !member.me) {
-        if member.state == MemberState::Down {
+        let is_replaced = is_complete && !member.may_be_durable() && !member.network.is_unreachable;
+        if member.state == MemberState::Down && !is_replaced {
             let message = format!("{} is down: {}", member.name, why_down(member));
             let hint = if member.network.is_unreachable {
                 format!(
                     "allow TCP between all nodes and {}, in both directions",
                     member.addresses.peer
                 )
+            } else if inputs.live() == 1 && member.network.silent_since.is_some() {
+                format!("check the network to {}, and that the node runs", place(member))
             } else {
                 format!(
                     "look at {}: does it run, and what is at the end of its log?",
@@ -53,6 +65,20 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             }
         }
     }
+}
+
+/// Reports that the last peers of this node have fallen silent together.
+fn cut_off(inputs: &StatusInputs) -> Option<DetectedProblem> {
+    let times = || inputs.members.iter().filter_map(|member| member.network.silent_since);
+    let last = times().max().filter(|_| inputs.live() == 1)?;
+    let peers = times().filter(|since| last.since(*since) <= TOGETHER).count();
+    let message =
+        format!("this node has lost its {peers} peers at once, so its own network may have failed");
+    let hint = format!(
+        "check the network of {}; if the other nodes see each other, send the clients there",
+        place(&inputs.me)
+    );
+    (peers > 1).then(|| problem(codes::CUT_OFF, "", message, hint))
 }
 
 /// The cause as a sentence. Tables of members have the short form.

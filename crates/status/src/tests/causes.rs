@@ -9,12 +9,14 @@ use waxwing_control::model::GroupId;
 use waxwing_control::raft::{GroupReport, VotersProblem};
 use waxwing_control::service::{GroupStatus, WaitReason};
 use waxwing_link::LinkState;
-use waxwing_membership::{MemberState, Members, Problem};
+use waxwing_membership::{ControlGroup, MemberState, Members, Problem, RaftMembership};
 use waxwing_router::HistoryReport;
 use waxwing_runtime::problem_codes::{CLOCK_SKEW, ISOLATED, SEEDS_UNREACHABLE};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{codes, healthy, load, name, network, report, set_links, set_state};
+use super::{
+    codes, healthy, load, lost, member_mut, name, network, report, set_links, set_state, silence,
+};
 use crate::inputs::{CertificateInputs, DiskInputs, StatusInputs};
 use crate::problems::{self, ProblemLog};
 
@@ -247,6 +249,64 @@ fn each_fault_is_reported_as_its_problem() {
 }
 
 #[test]
+fn unconfirmed_copy_is_reported_beside_a_leader() {
+    // Each row: the seconds without a confirmation, this node's quorum, and whether `b` is fresh.
+    for (seconds, quorum, is_fresh, wanted) in [
+        (9, true, true, &[][..]),
+        (10, true, false, &["warning control_lagging"]),
+        (10, false, true, &["warning control_no_quorum", "warning control_lagging"]),
+        (10, false, false, &["warning control_no_quorum"]),
+    ] {
+        let mut inputs = healthy();
+        let own = inputs.control.group.as_mut().unwrap();
+        (own.quorum, own.is_fresh, own.unconfirmed_for) =
+            (quorum, false, Duration::from_secs(seconds));
+        let group =
+            ControlGroup { id: own.group.0, is_fresh: Some(is_fresh), ..Default::default() };
+        member_mut(&mut inputs, "b").control =
+            Some(RaftMembership { id: 2, durable: true, group: Some(group), format: 2 });
+        assert_eq!(codes(&inputs), wanted);
+        let advises_recovery = problems::find(&inputs).iter().any(|it| it.hint.contains("Recover"));
+        assert_eq!(advises_recovery, !quorum && !is_fresh);
+    }
+}
+
+#[test]
+fn replaced_member_without_disk_causes_no_warning() {
+    for (durable, expect, is_reported) in
+        [(false, 2, false), (true, 2, true), (false, 0, true), (false, 3, true)]
+    {
+        let mut inputs = healthy();
+        set_state(&mut inputs, "c", MemberState::Down);
+        member_mut(&mut inputs, "c").control =
+            Some(RaftMembership { id: 3, durable, group: None, format: 2 });
+        (inputs.node.expect, inputs.lost) = (expect, vec![lost(durable)]);
+        let found = problems::find(&inputs);
+        let has = |code| found.iter().any(|problem| problem.code.name == code);
+        assert_eq!([has("member_down"), has("member_lost")], [is_reported; 2], "{found:?}");
+    }
+}
+
+#[test]
+fn only_simultaneous_silence_blames_own_network() {
+    for (seconds, is_cut_off) in [([50, 52], true), ([50, 60], false)] {
+        let mut inputs = healthy();
+        silence(&mut inputs, seconds);
+        assert_eq!(codes(&inputs).iter().any(|code| code == "warning cut_off"), is_cut_off);
+    }
+}
+
+#[test]
+fn down_member_shows_no_load() {
+    let mut inputs = healthy();
+    member_mut(&mut inputs, "c").load.presences = 7;
+    assert_eq!(report(&inputs).members[2].presences, 7);
+    set_state(&mut inputs, "c", MemberState::Down);
+    let row = &report(&inputs).members[2];
+    assert_eq!((row.sessions, row.presences), (0, 0));
+}
+
+#[test]
 fn half_broken_paths_name_their_cause() {
     check(|f| network(f).is_slow = true, &["warning member_slow"], true, true);
     check(|f| network(f).is_relayed = true, &["warning link_relayed"], true, true);
@@ -254,9 +314,8 @@ fn half_broken_paths_name_their_cause() {
     let lags = |f: &mut StatusInputs| f.control.group.as_mut().unwrap().lagging.push("b".into());
     check(lags, &["warning control_lagging"], true, true);
     let is_in_other_group = |f: &mut StatusInputs| {
-        use waxwing_membership::{ControlGroup, RaftMembership};
         lags(f);
-        let group = ControlGroup { id: [9; 16], written: true, continues: None, lacks_copy: false };
+        let group = ControlGroup { id: [9; 16], written: true, ..ControlGroup::default() };
         let control = RaftMembership { id: 2, durable: true, group: Some(group), format: 2 };
         let members = std::sync::Arc::make_mut(&mut f.members);
         members.by_name.get_mut(&name("b")).unwrap().control = Some(control);

@@ -18,7 +18,7 @@ use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{database, healthy, load, name, network, set_links, set_state};
+use super::{database, healthy, load, lost, name, network, set_links, set_state, silence};
 use crate::inputs::{CertificateInputs, DiskInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
@@ -46,7 +46,7 @@ fn with_addresses(inputs: &mut StatusInputs) {
     for (at, member) in members.by_name.values_mut().enumerate() {
         let address = |port: u16| format!("10.0.0.{}:{port}", at + 1);
         let (grpc, peer, http) = (address(7400), address(7401), address(7402));
-        member.addresses = Addresses { grpc, peer, http, redis: String::new() };
+        member.addresses = Addresses { grpc, peer, http, ..Addresses::default() };
     }
     inputs.me.addresses = members.by_name[&name("a")].addresses.clone();
     inputs.members = Arc::new(members);
@@ -168,7 +168,9 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.database = Some(database::overlap(vec!["old".to_owned()]))),
         found(|inputs| inputs.database = Some(database::overlap(Vec::new()))),
         found(|inputs| (inputs.auth.issuers, inputs.control.durable) = (1, false)),
-        found(|inputs| inputs.lost = vec![(name("d"), "10.0.0.4:7401".to_owned())]),
+        found(|inputs| inputs.lost = vec![lost(true)]),
+        found(|inputs| silence(inputs, [0, 0])),
+        in_group(|group| (group.is_fresh, group.unconfirmed_for) = (false, Duration::MAX)),
         found(|inputs| inputs.disk = Some(DiskInputs { free: 0.0, size: 1e9 })),
         in_group(|group| group.voters_problem = Some(VotersProblem::ZoneMajority)),
         certificate(13),

@@ -1,0 +1,100 @@
+//! Tests of Sentinel clients, and of the health checks of load balancers for Redis.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::ports::Ports;
+use cluster_tests::redis::{Redis, Reply, array};
+use cluster_tests::wait::{until, within};
+use waxwing_config::Config;
+use waxwing_node::NodeHandle;
+
+fn port(node: &NodeHandle) -> String {
+    node.bound().redis.expect("the Redis port is on").port().to_string()
+}
+
+/// The values of a field in a list of masters, replicas or Sentinels.
+fn values(reply: &Reply, field: &str) -> Vec<String> {
+    let Reply::Array(rows) = reply else { panic!("{reply:?}") };
+    let value = |row: &Reply| {
+        let Reply::Array(row) = row else { panic!("{row:?}") };
+        row.chunks(2).find_map(|pair| match pair {
+            [Reply::Bulk(key), Reply::Bulk(value)] if key == field.as_bytes() => {
+                String::from_utf8(value.clone()).ok()
+            }
+            _ => None,
+        })
+    };
+    rows.iter().filter_map(value).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn all_nodes_name_one_plain_port() {
+    let cluster = Cluster::start_with(&["b", "a", "c"], |config| {
+        config.listen.redis_cluster = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
+    })
+    .await;
+    let [oldest, a, c] = ["b", "a", "c"].map(|name| cluster.node(name));
+    let master = array(b'*', &[b"127.0.0.1", port(&oldest).as_bytes()]);
+    for node in [&oldest, &a, &c] {
+        let request: &[&[u8]] = &[b"SENTINEL", b"get-master-addr-by-name", b"orders"];
+        Redis::connect(node).await.expect_reply(request, &master).await;
+    }
+    let mut client = Redis::connect(&a).await;
+    let masters = client.call(&[b"SENTINEL", b"MASTERS"]).await;
+    assert_eq!(values(&masters, "name"), ["mymaster", "orders"]);
+    for (subcommand, nodes) in [("REPLICAS", [&a, &c]), ("SENTINELS", [&oldest, &c])] {
+        let reply = client.call(&[b"SENTINEL", subcommand.as_bytes(), b"orders"]).await;
+        assert_eq!(values(&reply, "port"), nodes.map(port), "{subcommand}");
+    }
+
+    // A Sentinel client queries one node, so it needs the count of all.
+    client.expect_reply(&[b"SUBSCRIBE", b"x"], &array(b'*', &[b"subscribe", b"x", b":1"])).await;
+    let mut on_master = Redis::connect(&oldest).await;
+    on_master.expect_reply(&[b"PUBSUB", b"NUMSUB", b"x"], &array(b'*', &[b"x", b":1"])).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn switch_announces_names_from_other_nodes() {
+    let mut cluster = Cluster::start(&["a", "b", "c"]).await;
+    let [a, b, c] = ["a", "b", "c"].map(|name| cluster.node(name));
+    Redis::connect(&a).await.call(&[b"SENTINEL", b"MASTER", b"orders"]).await;
+    let mut listener = Redis::connect(&c).await;
+    let has_name =
+        async || values(&listener.call(&[b"SENTINEL", b"MASTERS"]).await, "name").len() == 2;
+    until("c has the name", has_name).await;
+    listener.call(&[b"SUBSCRIBE", b"+switch-master"]).await;
+    let mut expect_switch = async |old, new| {
+        for name in ["mymaster", "orders"] {
+            let text = format!("{name} 127.0.0.1 {} 127.0.0.1 {}", port(old), port(new));
+            listener.expect(&array(b'*', &[b"message", b"+switch-master", text.as_bytes()])).await;
+        }
+    };
+    let mut unrelated = Redis::connect(&b).await;
+    unrelated.call(&[b"PSUBSCRIBE", b"*"]).await;
+    cluster.kill("a").await;
+    expect_switch(&a, &b).await;
+    unrelated.expect_reply(&[b"PING"], &array(b'*', &[b"pong", b""])).await;
+    let drain = b.drain(Duration::from_secs(20));
+    within("b drains", async { tokio::join!(expect_switch(&b, &c), drain) }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_that_cannot_join_is_loading() {
+    let (seed, mut config) = (TestNode::start().await, Config::for_test("b"));
+    config.cluster.seeds = vec![seed.bound().peer.to_string()];
+    config.advertise.peer = Some(Ports::reserve().peer.to_string());
+    let node = TestNode::launch(config).await;
+    let has_failed = async || node.broker().is_ready() && node.membership().isolated().is_some();
+    until("it notices its wrong address", has_failed).await;
+    for (node, is_loading) in [(&node, true), (&seed, false)] {
+        let mut client = Redis::connect(node).await;
+        for command in [&["PING"][..], &["SENTINEL", "HELP"]] {
+            let reply = Redis::connect(node).await.first_line(command).await;
+            assert_eq!(reply.starts_with("-LOADING "), is_loading, "{reply}");
+        }
+        let expected = format!("# Persistence\r\nloading:{}\r\n", u8::from(is_loading));
+        assert_eq!(client.call(&[b"INFO", b"persistence"]).await, Reply::Bulk(expected.into()));
+    }
+}
