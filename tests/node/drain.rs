@@ -33,8 +33,8 @@ async fn drain_reports_all_steps() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscribes_beside_draining_node_get_no_gap() {
-    let mut cluster = Cluster::start(&["a", "b"]).await;
-    let (a, b) = (cluster.node("a"), cluster.take("b").handle());
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let (a, b) = (cluster.node("a"), cluster.node("b"));
     let (client, _events) = cluster.client("a").await;
     let subscribing = async {
         let mut number = 0;

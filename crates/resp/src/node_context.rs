@@ -136,7 +136,8 @@ impl ServerContext for NodeContext<'_> {
         if !name.is_empty() {
             self.shared.note_master_name(self.namespace(), name);
         }
-        let layout = SentinelLayout::new(&self.shared.deps.membership.members());
+        let RespDeps { membership, router, .. } = &self.shared.deps;
+        let layout = SentinelLayout::new(&membership.members(), router);
         (layout, self.shared.master_names(self.namespace()))
     }
 

@@ -170,6 +170,11 @@ impl RouterHandle {
         }
     }
 
+    /// Whether this node's link to the peer is up.
+    pub fn is_linked(&self, peer: &NodeName) -> bool {
+        self.0.peers.find(peer).is_some_and(|peer| peer.is_linked())
+    }
+
     pub fn describe_topic(&self, topic: &Topic) -> TopicReport {
         let members = self.0.peers.all();
         let members = members.iter().filter(|peer| peer.may_receive()).map(|peer| {

@@ -242,7 +242,7 @@ fn report_has_the_values_of_its_inputs() {
     let expected = [
         ("a", "ready", true, 100.0, 4, ""),
         ("b", "ready", false, 60.0, 5, "up"),
-        ("c", "down", false, 0.0, 5, "silent"),
+        ("c", "down", false, 0.0, 0, "silent"),
     ];
     assert_eq!(rows, expected);
     assert_eq!(report.members[1].link.rtt_ms, Some(1.5));

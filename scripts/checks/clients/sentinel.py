@@ -133,8 +133,7 @@ def longest_pauses(servers: Servers, trouble: str) -> dict[str, float | None]:
     ):
         for process in (of_node, of_python):
             threading.Thread(target=read, args=[process], daemon=True).start()
-        is_running = has_message(time.time() + 2)
-        wait_until("all clients receive", PATIENCE_S, lambda: all(map(is_running, CLIENTS)))
+        wait_until("all clients receive", PATIENCE_S, lambda: min(map(len, received.values())) > 20)
         for victim in victims:
             victim.send_signal(SIGNALS[trouble])
         for victim in victims if trouble != "freeze" else []:

@@ -81,6 +81,16 @@ async fn switch_announces_names_from_other_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn master_without_link_is_flagged_as_disconnected() {
+    let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
+    let mut client = Redis::connect(&cluster.node("b")).await;
+    let mut flags = async || values(&client.call(&[b"SENTINEL", b"MASTERS"]).await, "flags");
+    assert_eq!(flags().await, ["master"]);
+    cluster.connections("b", "a").cut();
+    until("b reports the link", async || flags().await == ["master,disconnected"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_that_cannot_join_is_loading() {
     let (seed, mut config) = (TestNode::start().await, Config::for_test("b"));
     config.cluster.seeds = vec![seed.bound().peer.to_string()];

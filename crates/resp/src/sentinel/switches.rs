@@ -125,7 +125,7 @@ pub(crate) async fn run(shared: &RespInner) {
         for name in members.iter().flat_map(|it| it.network.sentinel_names.split_whitespace()) {
             shared.share(name);
         }
-        if let Some(new) = SentinelLayout::new(&members).master()
+        if let Some(new) = SentinelLayout::new(&members, &shared.deps.router).master()
             && let Some(old) = last.replace(new.clone())
             && (&old.host, old.port) != (&new.host, new.port)
         {
