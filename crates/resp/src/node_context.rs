@@ -137,7 +137,9 @@ impl ServerContext for NodeContext<'_> {
             self.shared.note_master_name(self.namespace(), name);
         }
         let RespDeps { membership, router, .. } = &self.shared.deps;
-        let layout = SentinelLayout::new(&membership.members(), router);
+        // The link to a killed node ends a second before the node is down. If a client received
+        // that node meanwhile, node-redis would try it for ever.
+        let layout = SentinelLayout::new(&membership.members(), |peer| router.is_linked(peer));
         (layout, self.shared.master_names(self.namespace()))
     }
 

@@ -6,8 +6,8 @@
 
 pub(super) mod switches;
 
+use waxwing_base::types::NodeName;
 use waxwing_membership::{Member, MemberState, Members};
-use waxwing_router::RouterHandle;
 
 use super::cluster::{node_id, parse_address};
 use super::frame::Command;
@@ -23,15 +23,16 @@ struct SentinelNode {
     host: String,
     port: u16,
     is_me: bool,
-    is_linked: bool,
 }
 
 impl SentinelLayout {
-    pub(super) fn new(members: &Members, router: &RouterHandle) -> Self {
+    /// Leaves out the peers that are not `is_usable`.
+    pub(super) fn new(members: &Members, is_usable: impl Fn(&NodeName) -> bool) -> Self {
         // A joining node comes last, so it is the master only if no node is ready.
         let is_joining = |member: &Member| member.me && member.state == MemberState::Joining;
         let mut usable: Vec<_> =
             members.iter().filter(|it| it.state == MemberState::Ready || is_joining(it)).collect();
+        usable.retain(|member| member.me || is_usable(&member.name));
         usable.sort_by_key(|member| (is_joining(member), member.incarnation));
         let mut nodes = Vec::<SentinelNode>::new();
         for member in usable {
@@ -39,8 +40,7 @@ impl SentinelLayout {
             // Nodes behind one load balancer have the same address.
             if !nodes.iter().any(|node| node.host == host && node.port == port) {
                 let (id, host) = (node_id(&member.name), host.to_owned());
-                let is_linked = member.me || router.is_linked(&member.name);
-                nodes.push(SentinelNode { id, host, port, is_me: member.me, is_linked });
+                nodes.push(SentinelNode { id, host, port, is_me: member.me });
             }
         }
         Self(nodes)
@@ -73,9 +73,6 @@ impl SentinelLayout {
 impl SentinelNode {
     fn write(&self, printer: &mut Printer<'_>, name: &[u8], flags: &str, more: &[(&str, &str)]) {
         let port = self.port.to_string();
-        // The link to a killed node ends before the node is down. Without this flag, node-redis
-        // would connect to that node, and try for ever.
-        let flags = &*format!("{flags}{}", if self.is_linked { "" } else { ",disconnected" });
         let fields = [("ip", &*self.host), ("port", &port), ("runid", &self.id), ("flags", flags)];
         printer.map(1 + fields.len() + more.len());
         printer.bulk(b"name");

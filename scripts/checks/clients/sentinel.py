@@ -22,8 +22,6 @@ from pathlib import Path
 from typing import Any
 
 import redis
-from redis.backoff import ConstantBackoff
-from redis.retry import Retry
 
 FOLDER = Path(__file__).parent
 sys.path.append(str(FOLDER.parent))
@@ -42,19 +40,22 @@ def run_redis_py(addresses: list[str]) -> None:
     sentinel = redis.Sentinel(
         sentinels, sentinel_kwargs={"password": PASSWORD, "socket_timeout": 1}
     )
-    retry = Retry(ConstantBackoff(0.5), 120)
-    client = sentinel.master_for(NAME, password=PASSWORD, socket_timeout=2, retry=retry)
+    client = sentinel.master_for(NAME, password=PASSWORD, socket_timeout=2)
 
     def publish() -> None:
         while True:
-            client.publish("redis-py", time.time_ns() // 1_000_000)
+            with suppress(redis.ConnectionError, redis.TimeoutError):
+                client.publish("redis-py", time.time_ns() // 1_000_000)
             time.sleep(0.05)
 
     threading.Thread(target=publish, daemon=True).start()
     subscription = client.pubsub(ignore_subscribe_messages=True)
     subscription.subscribe("redis-py")
-    for message in subscription.listen():
-        print("redis-py", int(message["data"]), flush=True)
+    while True:
+        with suppress(redis.ConnectionError, redis.TimeoutError):
+            for message in subscription.listen():
+                print("redis-py", int(message["data"]), flush=True)
+        time.sleep(0.05)
 
 
 @contextmanager

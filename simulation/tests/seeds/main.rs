@@ -102,7 +102,7 @@ fn group_handles_each_message_once() {
 /// A power cut without seeds, new names for all nodes, and wiped disks.
 #[test]
 fn operator_keeps_changes_and_quorum() {
-    for seed in [7_000_006, 7_000_014, 7_000_017] {
+    for seed in [7_000_006, 7_000_014, 7_000_017, 7_200_001, 7_200_004, 7_200_008] {
         expect_no_violation(seed, &[]);
     }
 }

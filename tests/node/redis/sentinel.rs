@@ -81,13 +81,15 @@ async fn switch_announces_names_from_other_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn master_without_link_is_flagged_as_disconnected() {
+async fn node_without_link_is_no_master() {
     let cluster = Cluster::proxied(["a", "b"].map(Config::for_test)).await;
     let mut client = Redis::connect(&cluster.node("b")).await;
-    let mut flags = async || values(&client.call(&[b"SENTINEL", b"MASTERS"]).await, "flags");
-    assert_eq!(flags().await, ["master"]);
+    let mut master = async || values(&client.call(&[b"SENTINEL", b"MASTERS"]).await, "port");
+    assert_eq!(master().await, [port(&cluster.node("a"))]);
     cluster.connections("b", "a").cut();
-    until("b reports the link", async || flags().await == ["master,disconnected"]).await;
+    let b = cluster.node("b");
+    until("b names itself", async || master().await == [port(&b)]).await;
+    assert_eq!(b.membership().members().live_peers().count(), 1, "a is not down yet");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -125,7 +125,9 @@ pub(crate) async fn run(shared: &RespInner) {
         for name in members.iter().flat_map(|it| it.network.sentinel_names.split_whitespace()) {
             shared.share(name);
         }
-        if let Some(new) = SentinelLayout::new(&members, &shared.deps.router).master()
+        // A lost link is not announced, because ioredis ends if it receives a switch while it
+        // connects.
+        if let Some(new) = SentinelLayout::new(&members, |_| true).master()
             && let Some(old) = last.replace(new.clone())
             && (&old.host, old.port) != (&new.host, new.port)
         {
