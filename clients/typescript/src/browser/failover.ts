@@ -1,4 +1,4 @@
-// Chooses the address for each attempt to connect.
+// Chooses the address for each attempt to connect, and limits its time.
 import type { Socket } from './phoenix.js';
 import { platform } from './platform.js';
 
@@ -35,14 +35,17 @@ export class Failover {
   /** Call this before each attempt. */
   next(): void {
     const { addresses, socket } = this;
-    if (addresses.length === 1) return;
-    this.attempts += 1;
-    socket.endPoint = `${this.address}/websocket`;
-    // A node that is down is no reason for long polling with the next one.
-    socket.transport = this.transport;
+    if (addresses.length > 1) {
+      this.attempts += 1;
+      socket.endPoint = `${this.address}/websocket`;
+      // A node that is down is no reason for long polling with the next one.
+      socket.transport = this.transport;
+    }
     const ms = Math.min(SILENCE_MS * 2 ** Math.floor(this.silences / addresses.length), SILENCE_MS_MAX);
     platform.clearTimeout(this.timer);
     this.timer = platform.setTimeout(() => {
+      // The attempt has failed by itself, and the pause before the next one is longer than this time.
+      if (addresses.length === 1 && socket.connectionState() !== 'connecting') return;
       this.silences += 1;
       socket.disconnect(() => socket.connect());
     }, ms + this.longPollFallbackMs);

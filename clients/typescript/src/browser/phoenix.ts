@@ -57,6 +57,7 @@ export interface Socket {
   /** Returns `false` without a connection. The answer comes after those to all earlier events. */
   ping(onAnswer: () => void): boolean;
   isConnected(): boolean;
+  connectionState(): string;
   onOpen(callback: () => void): void;
 }
 

@@ -1,6 +1,8 @@
 // Pages whose token function, storage, clock or network fails, and pages that receive odd JSON.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { after, before, describe, test } from 'node:test';
 import { http } from 'waxwing-client';
 import WebSocket from 'ws';
@@ -98,6 +100,20 @@ describe('surroundings', { concurrency: true }, () => {
     await until('both people and the message', () => room.count === 2 && room.seen.messages.length === 1);
     assert.ok(room.seen.messages[0] === nested);
   });
+});
+
+test('page with one address gives up a silent attempt', async (context) => {
+  const silent = createServer((socket) => context.after(() => socket.destroy())).listen(0, '127.0.0.1');
+  await once(silent, 'listening');
+  context.after(() => silent.close());
+  let attempts = 0;
+  class SilentAtFirst extends WebSocket {
+    constructor(url, ...args) {
+      super(attempts++ === 0 ? `ws://127.0.0.1:${silent.address().port}` : url, ...args);
+    }
+  }
+  const room = await enter(open(context, { transport: SilentAtFirst }), topicOf());
+  assert.deepEqual([room.state, attempts], ['joined', 2]);
 });
 
 test('device that wakes replaces a dead connection', async (context) => {
