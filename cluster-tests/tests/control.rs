@@ -277,6 +277,16 @@ async fn three_nodes_shrink_to_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn nodes_that_stop_together_keep_the_quorum() {
+    let (options, _dir) = nodes(5, Order::Given, true);
+    let cluster = Cluster::start(5, options).await;
+    let stays = (leader_among(&cluster, &[0, 1, 2, 3, 4]).await + 1) % 5;
+    join_all((0..5).filter(|node| *node != stays).map(|node| drain(&cluster, node))).await;
+    leader_among(&cluster, &[stays]).await;
+    create(&cluster, stays, "after").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn five_nodes_shrink_to_two() {
     shrink(5, 2).await;
 }

@@ -1,11 +1,12 @@
 //! Tests of starting nodes and of their discovery.
 
-use cluster_tests::in_process::Cluster;
+use cluster_tests::in_process::{Cluster, TestNode, has_quorum, wait_for_quorum};
+use cluster_tests::ports::Ports;
 use tokio::net::TcpListener;
 use waxwing_config::Config;
 use waxwing_membership::MemberState;
-use waxwing_node::Node;
 use waxwing_node::telemetry::LogLevel;
+use waxwing_node::{Node, NodeHandle};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_seeds_becomes_ready() {
@@ -23,6 +24,41 @@ async fn three_nodes_find_each_other() {
         let report = cluster.node(name).status().report();
         assert_eq!((report.cluster.members, report.cluster.ready), (3, 3), "{name}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_with_itself_as_seed_starts_group() {
+    let node = TestNode::with_config(|config| {
+        config.listen.peer = Ports::reserve().peer;
+        config.cluster.seeds = vec![config.listen.peer.to_string()];
+        config.cluster.expect = 1;
+    })
+    .await;
+    wait_for_quorum(&node.handle()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_follow_the_expect_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("expect");
+    std::fs::write(&file, "3").unwrap();
+    let cluster = Cluster::start_with(&["a", "b"], |config| {
+        config.cluster.expect = 3;
+        config.cluster.expect_file = Some(file.clone());
+    })
+    .await;
+    let awaits = |text: &'static str| {
+        move |node: &NodeHandle| {
+            node.status().report().problems.iter().any(|it| it.message.contains(text))
+        }
+    };
+    cluster.eventually("a third node is missing", awaits("2 of 3 expected")).await;
+    assert!(!has_quorum(&cluster.node("a")));
+
+    std::fs::write(&file, "\u{feff}2\r\n").unwrap();
+    cluster.eventually("two nodes start the group", has_quorum).await;
+    std::fs::write(&file, "4").unwrap();
+    cluster.eventually("two nodes are missing", awaits("2 of 4 expected")).await;
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ use std::time::Duration;
 pub use fault::{Fault, Faults, Origin};
 pub use host::{Host, source_address};
 pub use limits::Limits;
-pub use load::{Loaded, Origins, Reloaded};
+pub use load::{Loaded, Origins, Reloaded, read_expect_file};
 pub use sources::Sources;
 use waxwing_base::types::{ClusterName, NodeName};
 use waxwing_rights::AccessPolicy;
@@ -75,6 +75,7 @@ impl Config {
                 name: valid(ClusterName::parse("waxwing")),
                 seeds: Vec::new(),
                 expect: 0,
+                expect_file: None,
                 secrets: Vec::new(),
                 secret_file: None,
                 dial: Vec::new(),
@@ -157,9 +158,11 @@ pub struct ClusterConfig {
     pub name: ClusterName,
     /// `host:port` of other nodes. The node tries every address of a host name, and skips itself.
     pub seeds: Vec<String>,
-    /// Expected number of nodes. A node waits up to 5 s for them before it is ready. 0 means
+    /// Expected number of nodes. A node waits some time for them before it is ready. 0 means
     /// unknown.
     pub expect: usize,
+    /// File with the value of `expect`. `expect` keeps the value from the start.
+    pub expect_file: Option<PathBuf>,
     /// Secrets that encrypt gossip and authenticate links. The first one encrypts, and all decrypt.
     /// Without any, the node listens on loopback only.
     pub secrets: Vec<Secret>,

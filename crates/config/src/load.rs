@@ -2,6 +2,7 @@
 //! are checked before a port opens.
 
 mod access;
+mod expect;
 mod files;
 mod memory;
 mod platform;
@@ -23,6 +24,7 @@ use super::sources::{RUST_LOG, Sources};
 use super::unknown::{self, PREFIX};
 use super::value::{Value, quoted};
 use super::{Config, LogFormat, Secret, document, text, validate};
+pub use expect::read_expect_file;
 pub use reload::Reloaded;
 
 const FILE_LEN_MAX: u64 = 1 << 20;
@@ -84,6 +86,7 @@ pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
     loading.environment(&sources.env);
     loading.flags(&sources);
     loading.level_of_rust(&sources.env);
+    loading.expect();
     loading.platform(&sources.env, host);
     loading.memory(host);
     loading.address_header();

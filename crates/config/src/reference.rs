@@ -27,7 +27,8 @@ impl Key {
     /// Whether SIGHUP applies a new value, or the part of it that SIGHUP applies.
     pub fn reload(&self) -> &'static str {
         match (self.section, self.name) {
-            ("cluster", "secret_file") | ("security", "app_file" | "access_file") => "content",
+            ("cluster", "expect_file" | "secret_file")
+            | ("security", "app_file" | "access_file") => "content",
             ("limits", "mailbox") => "new connections",
             ("limits", "handshake" | "idle" | "link_window") => "partly",
             _ if self.live => "yes",

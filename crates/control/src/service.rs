@@ -29,7 +29,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -72,8 +72,8 @@ pub struct ControlConfig {
     /// `None` keeps everything in memory, where it ends with the process.
     pub data_dir: Option<PathBuf>,
     pub has_seeds: bool,
-    /// `cluster.expect`, or 0 if it is not set.
-    pub expect: usize,
+    /// `cluster.expect`, or 0 if it is not set. It follows `cluster.expect_file`.
+    pub expect: Arc<AtomicUsize>,
 }
 
 /// Control on this node. Run `run` and `write` as tasks.

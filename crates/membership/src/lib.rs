@@ -128,6 +128,18 @@ impl MembershipHandle {
         self.shared.core.lock().has_other_seeds()
     }
 
+    /// Whether the only seed is a DNS name that does not list this node. If the name stands for all
+    /// nodes, its answer is outdated.
+    pub fn is_missing_in_dns(&self) -> bool {
+        self.shared.core.lock().is_missing_in_dns()
+    }
+
+    /// Whether a seed may be another node, or this node remembers one.
+    pub fn knows_of_others(&self) -> bool {
+        let core = self.shared.core.lock();
+        core.has_other_seeds() || !core.remembered.is_empty()
+    }
+
     /// The members that this node has seen, and that have not left.
     pub fn remembered(&self) -> RememberedMembers {
         self.shared.core.lock().remembered.clone()

@@ -23,6 +23,8 @@ pub(super) struct Lookup {
     pub(super) addresses: Vec<SocketAddr>,
     /// Why the seed has no address. `None` for a seed that is this node itself.
     pub(super) failed: Option<String>,
+    /// The seed is a DNS name that leads neither to this node nor to this machine's loopback.
+    pub(super) lacks_own: bool,
 }
 
 impl Lookup {
@@ -52,9 +54,11 @@ pub(super) fn addresses(lookups: &[Lookup]) -> Vec<SocketAddr> {
 
 async fn look_up_one(seed: &str, own: OwnAddresses) -> Lookup {
     let looked_up = tokio::time::timeout(RESOLVE_WITHIN, tokio::net::lookup_host(seed)).await;
+    let mut lacks_own = seed.parse::<SocketAddr>().is_err();
     let (addresses, failed) = match looked_up {
         Ok(Ok(found)) => {
             let found: Vec<_> = found.collect();
+            lacks_own &= !found.iter().any(|it| own.is(*it) || it.ip().is_loopback());
             let others: Vec<_> = found.iter().copied().filter(|it| own.other(*it)).collect();
             let wrong = others.is_empty() && !found.iter().any(|it| own.is(*it));
             let why = "has no address of the peer port's IP version";
@@ -66,7 +70,7 @@ async fn look_up_one(seed: &str, own: OwnAddresses) -> Lookup {
     if let Some(why) = &failed {
         log::debug!(seed, why, "cannot resolve a seed");
     }
-    Lookup { seed: seed.to_owned(), addresses, failed }
+    Lookup { seed: seed.to_owned(), addresses, failed, lacks_own }
 }
 
 /// Describes the seeds if none of them was heard. Returns `None` if one was heard, or if this node
@@ -113,6 +117,7 @@ mod tests {
     fn silent_seeds_are_named() {
         let at = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
         let seed = |seed: &str, addresses: &[SocketAddr], failed: Option<&str>| Lookup {
+            lacks_own: false,
             seed: seed.to_owned(),
             addresses: addresses.to_vec(),
             failed: failed.map(str::to_owned),

@@ -106,6 +106,10 @@ impl Core {
         self.lookups.len() < self.seeds.len() || self.lookups.iter().any(Lookup::may_be_other)
     }
 
+    pub(super) fn is_missing_in_dns(&self) -> bool {
+        matches!(&self.lookups[..], [only] if only.lacks_own)
+    }
+
     pub(super) fn update_remembered(&mut self, members: &Members, unix_s: u64) {
         remembered::update(&mut self.remembered, members, |name, incarnation| {
             if self.view.has_left(name) {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use anyhow::Context as _;
 use tokio::net::TcpListener;
@@ -73,12 +74,13 @@ pub(super) async fn start(
 
     let store = config.node.data_dir.as_deref().map(IncarnationFile::open).transpose()?;
     let store = store.map(|store| Arc::new(store) as Arc<dyn IncarnationStore>);
+    let expect = Arc::new(AtomicUsize::new(config.cluster.expect));
     let mut control_config = ControlConfig {
         cluster: config.cluster.name.clone(),
         name: config.node.name.clone(),
         data_dir: config.node.data_dir.clone(),
         has_seeds: !config.cluster.seeds.is_empty(),
-        expect: config.cluster.expect,
+        expect: expect.clone(),
     };
     // Opened before other nodes learn of this one, because an error here must be fixed first.
     let control_store = service::open_store(&control_config)?;
@@ -212,6 +214,7 @@ pub(super) async fn start(
     });
     let status = StatusHandle::new(StatusDeps {
         node: NodeInputs::of(&config),
+        expect: expect.clone(),
         membership: membership.clone(),
         links: links.handle(),
         router: router.clone(),
@@ -231,6 +234,7 @@ pub(super) async fn start(
 
     let parts = Arc::new(Parts {
         config,
+        expect: expect.clone(),
         bound,
         addresses,
         supervisor: supervisor.clone(),
@@ -259,6 +263,10 @@ pub(super) async fn start(
     });
 
     notices::started(&parts);
+    if let Some(path) = parts.config.cluster.expect_file.clone() {
+        let follow = move || super::expect_file::follow(path.clone(), expect.clone(), clock);
+        supervisor.spawn_restarting(Task::ExpectFile, follow);
+    }
     // Before the fronts, so that no client comes in earlier.
     if broker.authenticator().requires_auth() {
         let guard = Arc::new(RulesGuard::new(parts.clone()));

@@ -9,6 +9,7 @@ mod boot;
 mod certificates;
 mod commands;
 mod drain;
+mod expect_file;
 pub mod identity;
 mod issuer_keys;
 mod load;
@@ -27,6 +28,7 @@ pub mod telemetry;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -98,6 +100,8 @@ pub struct NodeHandle {
 #[derive(Debug)]
 struct Parts {
     config: Config,
+    /// Follows `cluster.expect_file`.
+    expect: Arc<AtomicUsize>,
     bound: Bound,
     addresses: Addresses,
     supervisor: Supervisor,
@@ -118,6 +122,12 @@ struct Parts {
     dispatcher: Option<waxwing_database::Dispatcher>,
     control: ControlHandle,
     access: Arc<AccessUpdater>,
+}
+
+impl Parts {
+    fn expected_nodes(&self) -> usize {
+        self.expect.load(Ordering::Relaxed)
+    }
 }
 
 impl Node {

@@ -20,6 +20,9 @@ use super::drain::DrainRun;
 
 /// How long a node tries to connect to all members before it serves clients anyway.
 const TRYING_TIME_MAX: Duration = Duration::from_secs(5);
+/// The same for a node that finds none of the expected members while DNS may be outdated. The DNS
+/// of Kubernetes caches for up to 30 seconds.
+const OUTDATED_DNS_TIME_MAX: Duration = Duration::from_secs(35);
 /// How long an isolated node stays in the state of a joining one. DNS may know a new host late.
 const ISOLATED_TIME_MAX: Duration = Duration::from_secs(120);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
@@ -43,6 +46,8 @@ struct JoinProgress {
     live: usize,
     /// Interest is applied in both directions with all members.
     connected: bool,
+    /// The only seed is a name that does not list this node.
+    is_missing_in_dns: bool,
     tried: Duration,
 }
 
@@ -55,11 +60,19 @@ enum Verdict {
 }
 
 impl JoinProgress {
+    const fn time_max(self) -> Duration {
+        if self.is_missing_in_dns && self.live == 1 && self.expect > 1 {
+            OUTDATED_DNS_TIME_MAX
+        } else {
+            TRYING_TIME_MAX
+        }
+    }
+
     const fn verdict(self) -> Verdict {
         let at_least = if self.has_seeds { 2 } else { 1 };
         if self.connected && self.live >= at_least && self.live >= self.expect {
             Verdict::Ready
-        } else if self.tried.as_micros() >= TRYING_TIME_MAX.as_micros() {
+        } else if self.tried.as_micros() >= self.time_max().as_micros() {
             Verdict::TimedOut
         } else {
             Verdict::NotYet
@@ -149,7 +162,8 @@ async fn join(parts: &Parts, drain_run: &DrainRun) {
     if !is_connected && seen.has_seeds && seen.live == 1 {
         log::warn!(
             expected = seen.expect,
-            "ready alone: no other member was found within {TRYING_TIME_MAX:?}; the node continues to search"
+            "ready alone: no other member was found within {:?}; the node continues to search",
+            seen.time_max()
         );
     } else if !is_connected {
         log::warn!(
@@ -170,25 +184,34 @@ async fn join(parts: &Parts, drain_run: &DrainRun) {
     }
 }
 
-/// Waits until the node is connected, for `TRYING_TIME_MAX` at most.
-async fn until_connected(parts: &Parts, began: Time) -> JoinProgress {
+/// Waits until the node is connected, or until its time is over.
+async fn until_connected(parts: &Parts, mut began: Time) -> JoinProgress {
+    let mut has_awaited_dns = false;
     let mut view = parts.membership.watch();
     loop {
         // A clone, because the router reads the members too. If a change waited while both hold a
         // borrow, it would block both.
         let members = view.borrow_and_update().clone();
+        let (seeds, expect) = (&parts.config.cluster.seeds, parts.expected_nodes());
+        let is_only_node = expect == 1 && !parts.membership.knows_of_others();
+        let is_missing_in_dns = parts.membership.is_missing_in_dns();
+        if has_awaited_dns && !is_missing_in_dns {
+            // The other nodes get the usual time to answer.
+            began = parts.clock.now();
+        }
         let seen = JoinProgress {
-            has_seeds: !parts.config.cluster.seeds.is_empty()
-                || !parts.membership.lost().is_empty(),
-            expect: parts.config.cluster.expect,
+            has_seeds: !is_only_node && (!seeds.is_empty() || !parts.membership.lost().is_empty()),
+            expect,
             live: 1 + members.live_peers().count(),
             connected: parts.router.connected_to_all(),
+            is_missing_in_dns,
             // Gossip, both links and their interest take about twelve round trips.
             tried: (parts.clock.now() - began).saturating_sub(parts.membership.margin() * 3),
         };
         if seen.verdict() != Verdict::NotYet {
             return seen;
         }
+        has_awaited_dns = seen.time_max() == OUTDATED_DNS_TIME_MAX;
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
@@ -272,7 +295,29 @@ mod tests {
 
     fn check(has_seeds: bool, expect: usize, live: usize, connected: bool, ms: u64) -> Verdict {
         let tried = Duration::from_millis(ms);
-        JoinProgress { has_seeds, expect, live, connected, tried }.verdict()
+        JoinProgress { has_seeds, expect, live, connected, is_missing_in_dns: false, tried }
+            .verdict()
+    }
+
+    #[test]
+    fn lone_node_waits_longer_for_outdated_dns() {
+        for (expect, live, seconds, expected) in [
+            (3, 1, 34, Verdict::NotYet),
+            (3, 1, 35, Verdict::TimedOut),
+            (3, 2, 5, Verdict::TimedOut),
+            (0, 1, 5, Verdict::TimedOut),
+        ] {
+            let (tried, is_missing_in_dns) = (Duration::from_secs(seconds), true);
+            let seen = JoinProgress {
+                has_seeds: true,
+                expect,
+                live,
+                connected: true,
+                is_missing_in_dns,
+                tried,
+            };
+            assert_eq!(seen.verdict(), expected, "{seen:?}");
+        }
     }
 
     #[test]

@@ -97,7 +97,7 @@ impl RulesGuard {
             // Read before the members, so that they include the expected ones.
             sees_expected: membership.sees_expected(),
             has_tried_to_connect: broker.is_ready(),
-            expects_others: self.parts.config.cluster.expect > 1 || membership.has_other_seeds(),
+            expects_others: self.parts.expected_nodes() > 1 || membership.has_other_seeds(),
             had_no_group: self.no_group.lock().exists(),
             members: membership.members(),
         };

@@ -24,7 +24,7 @@ use waxwing_runtime::supervise::{NamespaceLoad, TaskReport};
 use super::database::DatabaseInputs;
 use super::redis::RefusedCommands;
 
-/// Inputs that don't change while the node runs.
+/// Inputs from the settings. Only `expect` can change while the node runs.
 #[derive(Debug, Clone)]
 pub struct NodeInputs {
     pub name: NodeName,

@@ -30,7 +30,7 @@ mod why;
 mod words;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
 
 pub use actions::{TEST_EVENT, TestResult, TestedNode};
@@ -83,6 +83,8 @@ pub use why::{Answer, Cause, Question, SilentNode};
 #[derive(Debug, Clone)]
 pub struct StatusDeps {
     pub node: NodeInputs,
+    /// The current value of `node.expect`.
+    pub expect: Arc<AtomicUsize>,
     pub membership: MembershipHandle,
     pub links: LinksHandle,
     pub router: RouterHandle,
@@ -177,7 +179,7 @@ impl StatusHandle {
             isolated: deps.membership.isolated().as_deref(),
             missing_rules: deps.broker.authenticator().missing_rules(),
             state: deps.membership.me().state,
-            expect: deps.node.expect,
+            expect: deps.expect.load(Ordering::Relaxed),
             live: 1 + members.live_peers().count(),
             unlinked: &unlinked,
             lacking: &lacking.iter().collect::<Vec<_>>(),
@@ -267,7 +269,7 @@ impl StatusHandle {
             .map(|peer| peer.name.clone())
             .collect();
         StatusInputs {
-            node: deps.node.clone(),
+            node: NodeInputs { expect: deps.expect.load(Ordering::Relaxed), ..deps.node.clone() },
             started: self.shared.started,
             now: deps.clock.now(),
             me: deps.membership.me(),

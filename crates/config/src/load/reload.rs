@@ -45,7 +45,11 @@ impl Config {
 
     /// Reads the same sources again, with the current content of the file.
     pub fn reload(&self) -> Result<Reloaded, Faults> {
-        let Loaded { config: new, origins, .. } = Self::load(self.sources.clone())?;
+        let Loaded { config: mut new, origins, .. } = Self::load(self.sources.clone())?;
+        if new.cluster.expect_file.is_some() {
+            // The node follows that file by itself.
+            new.cluster.expect = self.cluster.expect;
+        }
         // The file may be truncated or half written. Applying it would end all sessions. With
         // cluster keys, a file may hold only quotas.
         let is_incomplete = |access: &Arc<AccessPolicy>| {

@@ -88,11 +88,19 @@ pub(super) const KEYS: &[Key] = &[
         "cluster",
         "expect",
         "N",
-        "Expected number of nodes. The node waits up to 5 s for them before it is ready. 0: unknown.",
+        "Expected number of nodes. The node waits up to 5 s for them before it is ready, or 35 s if DNS may be outdated. 0: unknown.",
         |c, v| v.count(0..=MEMBERS_MAX).map(|n| c.cluster.expect = to_usize(n)),
         |c| number(c.cluster.expect),
     )
     .flag_named("expect"),
+    Key::new(
+        "cluster",
+        "expect_file",
+        "FILE",
+        "File with a number that replaces cluster.expect. The node follows its changes.",
+        |c, v| path(v).map(|it| c.cluster.expect_file = it),
+        |c| shown_path(c.cluster.expect_file.as_ref()),
+    ),
     Key::new(
         "cluster",
         "secret_file",

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::secret_file;
+use super::{Given, one_fault, secret_file};
 use crate::{Config, Sources, WebConfig};
 
 #[test]
@@ -109,4 +109,23 @@ fn reload_applies_the_certificate_for_browsers() {
     assert_ne!(digest(&new.web), digest(&config.web));
     assert_eq!(digest(&new.web), digest(&config.reload_web().expect("valid")));
     assert_eq!(new.waiting, [""; 0]);
+}
+
+#[test]
+fn expect_file_replaces_the_number() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let file = dir.path().join("expect");
+    let given = Given::default().flag("cluster-expect-file", file.to_str().expect("text"));
+    one_fault(&given, "can't be read");
+    for wrong in ["", "three", "1001"] {
+        std::fs::write(&file, wrong).expect("write");
+        one_fault(&given, "must contain only a number from 0 to 1000");
+    }
+    std::fs::write(&file, "3\n").expect("write");
+    let config = Config::load(given.sources.clone()).expect("valid").config;
+    assert_eq!(config.cluster.expect, 3);
+    std::fs::write(&file, "5").expect("write");
+    assert!(config.reload().expect("valid").waiting.is_empty());
+
+    assert_eq!(given.flag("expect", "2").config().cluster.expect, 5);
 }

@@ -29,6 +29,7 @@ const VOTERS_MAX: usize = 5;
 /// What the configuration and the operator request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BootstrapConfig {
+    /// With `expect = 1`, this node's own address is no seed.
     pub has_seeds: bool,
     /// `cluster.expect`, or 0 if it is not set.
     pub expect: usize,

@@ -36,6 +36,10 @@ impl ClusterView {
         self.membership.watch()
     }
 
+    pub(super) fn knows_of_others(&self) -> bool {
+        self.membership.knows_of_others()
+    }
+
     pub(super) fn margin(&self) -> Duration {
         self.membership.margin()
     }

@@ -180,9 +180,11 @@ impl ReconcileLoop {
         if group.is_some() {
             shared.init.store(false, Ordering::Release);
         }
+        let expect = shared.config.expect.load(Ordering::Relaxed);
+        let is_only_node = expect == 1 && !shared.cluster_view.knows_of_others();
         let config = BootstrapConfig {
-            has_seeds: shared.config.has_seeds,
-            expect: shared.config.expect,
+            has_seeds: shared.config.has_seeds && !is_only_node,
+            expect,
             init: shared.init.load(Ordering::Acquire),
         };
         let decision = decide(config, &self.live, own.as_ref(), self.settled, now);

@@ -111,7 +111,7 @@ mod tests {
             name: config.node.name.clone(),
             data_dir: Some(dir.to_owned()),
             has_seeds: false,
-            expect: 0,
+            expect: std::sync::Arc::default(),
         };
         membership.handle().set_state(MemberState::Ready);
         let store = open_store(&control_config).unwrap();

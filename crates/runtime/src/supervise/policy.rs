@@ -98,6 +98,8 @@ pub enum Task {
     Readiness,
     /// Drains or leaves. Its end stops the node.
     DrainRun,
+    /// Follows `cluster.expect_file`.
+    ExpectFile,
     /// Repeats important warnings.
     Notices,
     /// Restores the log level after a given time.
@@ -165,6 +167,7 @@ impl Task {
             | Self::SessionReaper
             | Self::LoadReport
             | Self::Readiness
+            | Self::ExpectFile
             | Self::Notices => {
                 OnExit::Restart { first: Duration::from_millis(100), most: Duration::from_secs(5) }
             }
@@ -250,6 +253,7 @@ impl Task {
             Self::LoadReport => "load-report",
             Self::Readiness => "readiness",
             Self::DrainRun => "departure",
+            Self::ExpectFile => "expect-file",
             Self::Notices => "notices",
             Self::LogLevel => "log-level",
             Self::MemoryBudget => "memory-budget",
