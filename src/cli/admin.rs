@@ -14,6 +14,7 @@ use super::Globals;
 use super::connect::connect_any;
 use super::failure::Hinted;
 use super::service::{Service, Transport, error_code, status_error, within};
+use super::unreachable;
 
 /// Room for the status of a large cluster with many problems.
 const ANSWER_LEN_MAX: usize = 64 << 20;
@@ -66,6 +67,7 @@ impl Admin {
         }
         let mut admin = Self::at(&member.addresses.grpc, globals)
             .await
+            .map_err(unreachable::of_member)
             .with_context(|| format!("connect to {name} at its advertised address"))?;
         admin.explain = other_node_error;
         Ok(Some(admin))

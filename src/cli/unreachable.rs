@@ -14,6 +14,9 @@ const BAD_CERTIFICATE: &str = "no node has a valid certificate for this client";
 const WRONG_PROTOCOL: &str = "the answer does not come from a node's gRPC port";
 const SILENT: &str = "no node answers";
 
+const USE_OWN_ADDRESS: &str = "give an address of this member with --node, such as a port that is \
+                               forwarded to its pod; or correct its advertise.grpc";
+
 const DEFAULT_TRIED: &str = "\n  127.0.0.1:7400:";
 /// The gRPC ports of the nodes `b` and `c` of `waxwing dev`.
 const DEMO_PORTS: [u16; 2] = [7410, 7420];
@@ -124,6 +127,14 @@ pub(super) fn diagnose(tried: &str) -> (&'static str, &'static str) {
         (SILENT, "check that the node is running; `waxwing dev` starts three on this machine"),
         |(_, problem, hint)| (problem, hint),
     )
+}
+
+/// Corrects the hint for a running member that is silent at its advertised address.
+pub(super) fn of_member(mut error: anyhow::Error) -> anyhow::Error {
+    if let Some(hinted) = error.downcast_mut::<Hinted>().filter(|it| it.what.starts_with(SILENT)) {
+        USE_OWN_ADDRESS.clone_into(&mut hinted.hint);
+    }
+    error
 }
 
 #[cfg(test)]

@@ -38,6 +38,16 @@ async fn three(dir: &Path) -> Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn silent_advertised_address_names_the_remedy() {
+    let mut cluster = Cluster::start(&["a"]).await;
+    let mut config = Config::for_test("b");
+    config.advertise.grpc = Some(Ports::reserve().grpc.to_string());
+    cluster.join(config).await;
+    cluster.converged(&["a", "b"]).await;
+    cluster.cli("a", &["drain", "b"]).await.expect_error(1, "forwarded to its pod");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn command_never_stops_another_node() {
     // The address that `c` advertises leads to `b`, as a load balancer's can.
     let mut cluster = Cluster::start(&["a", "b"]).await;
