@@ -147,7 +147,10 @@ def kubernetes(project: Project) -> list[Container]:
     generators = kustomization["secretGenerator"] + kustomization["configMapGenerator"]
     objects = {one["name"]: one for one in generators}
     manifest = yaml.safe_load_all((project.files / "nodes.yaml").read_text())
-    (pod,) = (one["spec"]["template"]["spec"] for one in manifest if one["kind"] == "StatefulSet")
+    kinds = {one["kind"]: one for one in manifest}
+    pod, size = kinds["StatefulSet"]["spec"]["template"]["spec"], project.folder / "expect"
+    size.write_text(kinds["ConfigMap"]["data"]["expect"])
+    objects["waxwing-size"] = {"files": [size]}
     (container,) = pod["containers"]
     mounts = {one["name"]: one["mountPath"] for one in container["volumeMounts"]}
     paths = {}
@@ -164,7 +167,7 @@ def kubernetes(project: Project) -> list[Container]:
         settings = {one["name"]: one["value"] for one in container["env"] if "value" in one}
         for old, new in replaced.items():
             settings = {key: value.replace(old, new) for key, value in settings.items()}
-        names = [f"{name}.waxwing-nodes", "waxwing-nodes", "waxwing"]
+        names = [f"{name}.waxwing-nodes", "waxwing-nodes", "waxwing-ready", "waxwing"]
         containers.append(Container(address, names, shared | settings))
     return containers
 

@@ -70,13 +70,15 @@ def compose(program: Path, folder: Path) -> Deployment:
 def kubernetes(program: Path, folder: Path, network: tuple[str, int]) -> Deployment:
     """Runs the commands in the manifest's comment. A pod sees only the files of the secret."""
     commands = re.findall(r"^#   (.*)", MANIFEST.read_text(), re.M)
-    functions = f"""umask 077; mkdir secret; waxwing() {{ '{program}' -q "$@"; }}
+    functions = f"""mkdir secret; waxwing() {{ '{program}' -q "$@"; }}
         kubectl() {{ for word; do [[ $word != --from-file=* ]] || cp "${{word#*=}}" secret; done; }}
         """
     shell(functions + "\n".join(commands).split("kubectl apply")[0], folder)
     (for_ipv6,) = (command.split(" | ")[0] for command in commands if command.startswith("sed "))
     manifest = shell(for_ipv6, MANIFEST.parent) if network == IPV6 else MANIFEST.read_text()
-    (nodes,) = (one for one in yaml.safe_load_all(manifest) if one["kind"] == "StatefulSet")
+    objects = {one["kind"]: one for one in yaml.safe_load_all(manifest)}
+    nodes = objects["StatefulSet"]
+    (folder / "expect").write_text(objects["ConfigMap"]["data"]["expect"])
     variables = nodes["spec"]["template"]["spec"]["containers"][0]["env"]
     containers = []
     for index in range(3):
@@ -86,6 +88,7 @@ def kubernetes(program: Path, folder: Path, network: tuple[str, int]) -> Deploym
             "$(POD_NAMESPACE)": "default",
             "$(POD_IP)": address,
             "/etc/waxwing": str(folder / "secret"),
+            "/etc/size": str(folder),
             "/var/lib/waxwing": str(folder / name),
         }
         settings = {one["name"]: one["value"] for one in variables if "value" in one}

@@ -45,7 +45,9 @@ esac
 KUBECTL = """#!/bin/sh
 cd ..; echo "$*" >>calls
 case $* in
-'get statefulset'*) [ ! -e image ] || echo waxwing "$(cat image)" ;;
+'get statefulset '*) [ ! -e image ] || echo waxwing "$(cat image)" ;;
+*readyReplicas*) [ ! -e image ] || echo 3 ;;
+*REASON*) ! grep -q bad image || echo waxwing-2 false 2 CrashLoopBackOff ;;
 'get controllerrevision'*) echo "$3" ;;
 'get pods'*) echo waxwing-1 true; echo waxwing-2 false ;;
 *--dry-run*) ! grep -q wrong next ;;
@@ -100,7 +102,7 @@ def check_containers(program: Path, folder: Path) -> None:
     if folder.name == "compose":
         expect([it[-1] for it in calls if {"--file", "up"} <= set(it)], ["b", "a", "caddy"])
     else:
-        expect([it[2] for it in calls if it[0] == "delete"], ["waxwing-2"])
+        expect({it[2] for it in calls if it[0] == "delete"}, {"waxwing-2"})
     project.apply("rollback")
     expect((folder / "image").read_text().strip(), "one")
     fails(project, "no earlier deployment", argument="rollback")

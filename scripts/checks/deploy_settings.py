@@ -38,14 +38,17 @@ def create_files(program, manifest, folder):
     script = f'set -eu\nwaxwing() {{ "{program}" "$@"; }}\n{commands}'
     made = run(["bash", "-c", script], cwd=folder, env=ENVIRONMENT)
     expect(made.returncode == 0, f"the commands in kubernetes.yaml fail:\n{made.stderr}")
-    for file in folder.iterdir():
-        file.chmod(0o600)
+    readable = [file.name for file in folder.iterdir() if file.suffix != ".pem" and file.stat().st_mode & 0o077]
+    expect(not readable, f"the commands in kubernetes.yaml let other users read {readable}")
 
 
 def check_manifest(program, folder):
     manifest = (FOLDER / "kubernetes.yaml").read_text()
     create_files(program, manifest, folder)
     (stateful_set,) = (one for one in yaml.safe_load_all(manifest) if one["kind"] == "StatefulSet")
+    (size,) = (one["data"]["expect"] for one in yaml.safe_load_all(manifest) if one["kind"] == "ConfigMap")
+    expect(int(size) == stateful_set["spec"]["replicas"], "the nodes of kubernetes.yaml expect another number than it starts")
+    (folder / "expect").write_text(size)
     pod = stateful_set["spec"]["template"]["spec"]
     (container,) = pod["containers"]
 
@@ -53,7 +56,7 @@ def check_manifest(program, folder):
     for one in container["env"]:
         if one["name"] not in POD and "value" in one:
             value = re.sub(r"\$\((\w+)\)", lambda name: POD[name[1]], one["value"])
-            settings[one["name"]] = value.replace("/etc/waxwing", str(folder)).replace("/var/lib/waxwing", str(folder))
+            settings[one["name"]] = re.sub("/etc/waxwing|/etc/size|/var/lib/waxwing", str(folder), value)
     checked = run([program, "check-config"], env=ENVIRONMENT | settings)
     expect(checked.returncode == 0, f"the node refuses the settings of kubernetes.yaml:\n{checked.stderr}")
     expect("warning" not in checked.stderr, f"the node warns about the settings of kubernetes.yaml:\n{checked.stderr}")

@@ -2,6 +2,7 @@
 # the namespace that kubectl uses:
 #
 #   namespace=default
+#   umask 077
 #   waxwing certs ca
 #   for i in 0 1 2; do
 #     waxwing certs node waxwing-$i --cluster prod --host "waxwing-$i.waxwing-nodes.$namespace.svc.cluster.local" \
@@ -32,6 +33,15 @@
 #
 # This file is also the source of the Helm chart, and of `waxwing init --for kubernetes`, which has
 # its own version of each section from `begin` to `end`.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: waxwing-size
+  labels: { app: waxwing }
+data:
+  # Keep this equal to `replicas`. Running nodes follow it.
+  expect: "3"
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -136,7 +146,9 @@ spec:
             - { name: WAXWING_NODE_DATA_DIR, value: /var/lib/waxwing }
             - { name: WAXWING_CLUSTER_NAME, value: prod }
             - { name: WAXWING_CLUSTER_SEEDS, value: "waxwing-nodes:7401" }
-            - { name: WAXWING_CLUSTER_EXPECT, value: "3" }
+            - { name: WAXWING_CLUSTER_EXPECT_FILE, value: /etc/size/expect }
+            # For images of 0.5.0, which don't read that file.
+            - { name: WAXWING_CLUSTER_EXPECT, valueFrom: { configMapKeyRef: { name: waxwing-size, key: expect } } }
             # begin cluster secret
             - { name: WAXWING_CLUSTER_SECRET_FILE, value: /etc/waxwing/gossip.keys }
             # end
@@ -203,6 +215,7 @@ spec:
             # begin mounts
             - { name: credentials, mountPath: /etc/waxwing, readOnly: true }
             # end
+            - { name: size, mountPath: /etc/size, readOnly: true }
             - { name: data, mountPath: /var/lib/waxwing }
       volumes:
         # begin volumes
@@ -211,6 +224,7 @@ spec:
             secretName: waxwing
             defaultMode: 0440
         # end
+        - { name: size, configMap: { name: waxwing-size } }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -26,7 +26,7 @@ MANIFEST = Path(__file__).resolve().parent.parent / "deploy/kubernetes.yaml"
 OTHERS = {
     "image": {"repository": "registry.test/waxwing", "tag": "1", "pullSecrets": [{"name": "pull"}]},
     "replicas": 5,
-    "cluster": {"name": "test", "secret": "other"},
+    "cluster": {"name": "test", "secret": "other", "domain": "corp.test"},
     "storage": {"size": "2Gi", "className": "fast"},
     "env": [{"name": "WAXWING_LIMITS_PAYLOAD", "value": "2MiB"}],
     "web": {
@@ -112,7 +112,9 @@ def main() -> None:
     text = render(chart, "other", OTHERS)
     nodes = objects(text)["StatefulSet other"]["spec"]
     assert nodes["replicas"] == 5 and nodes["serviceName"] == "other-nodes"
-    assert "waxwing-nodes" not in text, "a name does not follow the release"
+    assert ".svc.corp.test:7400" in text
+    assert objects(text)["ConfigMap other-size"]["data"] == {"expect": "5"}
+    assert not re.search("waxwing-(nodes|size)", text), "a name does not follow the release"
     assert not re.search(r"(app|secretName): waxwing", text), "a label or the secret is not renamed"
     if changed:
         Path(changed[0]).write_text(text)

@@ -335,7 +335,8 @@ fn update_adds_nodes_and_keeps_secrets() {
         folder.ok(&format!("{init} {five} --update"));
         assert_eq!([SECRET, VARIABLES].map(|name| folder.read(name)), before);
         assert!(folder.read(&format!("waxwing-deploy/{file}")).contains(expected));
-        assert_eq!(folder.read("waxwing-deploy/Caddyfile").matches(":7404").count(), 5);
+        let named = if one == "a" { 5 } else { 0 };
+        assert_eq!(folder.read("waxwing-deploy/Caddyfile").matches(":7404").count(), named);
         assert_eq!(folder.read("waxwing-deploy/Caddyfile.old"), "edited");
         let shrunk = folder.ok(&format!("{init} {one} --update"));
         assert_eq!(shrunk.stderr.contains("Stop the node on e"), one == "a");

@@ -11,6 +11,8 @@ replicas: 3
 cluster:
   # Name of the cluster, as in `waxwing certs node --cluster`.
   name: prod
+  # DNS domain of the Kubernetes cluster. The certificates must contain it.
+  domain: cluster.local
   # Secret with certificates, keys and the cluster secret. Default: the name of the release.
   secret: ""
 

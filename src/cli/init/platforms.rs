@@ -13,6 +13,16 @@ const PREFIX: &str = "/_waxwing";
 /// Behind a CDN, the requests of one visitor come from several addresses.
 const BY_VISITOR: &str =
     "lb_policy header X-Real-IP\n\t\theader_up X-Forwarded-For {header.X-Real-IP}";
+const NAMED_NODES: &str = "# A node is not ready from the start of its drain.
+		health_uri /readyz
+		health_port 7402
+		health_interval 1s
+		health_timeout 5s";
+const NODES_FROM_DNS: &str = "# The ready pods. DNS may still list one that has ended.
+		dynamic a waxwing-ready 7404 {
+			refresh 1s
+		}
+		fail_duration 5s";
 const REDIS_SETTINGS: &str = r#"
 redis = "{{any}}:7403"
 redis_cluster = "{{any}}:7406""#;
@@ -119,7 +129,8 @@ impl Plan {
         files.into_iter().map(|(name, text)| (name, fill(&text, values))).collect()
     }
 
-    /// The Caddyfile, and an `apply.sh` that ends with `script`.
+    /// The Caddyfile, and an `apply.sh` that ends with `script`. Without `upstreams`, Caddy looks up
+    /// the nodes in DNS.
     fn behind_caddy(&self, upstreams: &[String], script: &str) -> Vec<(String, String)> {
         let (backend, path) = if self.has_backend() {
             (include_str!("templates/backend.caddy"), format!("{PREFIX}/* "))
@@ -129,7 +140,8 @@ impl Plan {
         // install.sh chooses the option for the Caddy of its host.
         let trust =
             if self.uses_systemd() { "tls_trusted_ca_certs" } else { "tls_trust_pool file" };
-        let upstreams = path + &upstreams.join(" ");
+        let health = if upstreams.is_empty() { NODES_FROM_DNS } else { NAMED_NODES };
+        let upstreams = upstreams.iter().fold(path, |words, upstream| words + upstream + " ");
         let (cdn, affinity) = if self.cdn.is_empty() {
             ("", "lb_policy ip_hash")
         } else {
@@ -142,6 +154,7 @@ impl Plan {
             ("affinity", affinity),
             ("backend", backend),
             ("upstreams", &upstreams),
+            ("health", health),
             ("trust", trust),
         ];
         owned(&[
@@ -296,7 +309,7 @@ impl Plan {
             &nodes,
             &[
                 ("CLUSTER_NAME, value: prod", "CLUSTER_NAME, value: {{cluster}}"),
-                ("EXPECT, value: \"3\"", "EXPECT, value: \"{{count}}\""),
+                ("expect: \"3\"", "expect: \"{{count}}\""),
                 ("replicas: 3", "replicas: {{count}}"),
             ],
         );
@@ -312,9 +325,7 @@ impl Plan {
         if database {
             files.extend(owned(&[("migrate.yaml", include_str!("templates/migrate.yaml"))]));
         }
-        let pods: Vec<_> =
-            (0..self.count()).map(|pod| format!("waxwing-{pod}.waxwing-nodes:7404")).collect();
-        files.extend(self.behind_caddy(&pods, include_str!("templates/kubernetes.sh")));
+        files.extend(self.behind_caddy(&[], include_str!("templates/kubernetes.sh")));
         files
     }
 }

@@ -13,7 +13,7 @@
   {{- $_ := set $objects (print $it.kind " " $it.metadata.name) $it -}}
   {{- $_ := set $it.metadata "name" (replace "waxwing" $name $it.metadata.name) -}}
   {{- with $it.metadata.labels }}{{ $_ := set . "app" $name }}{{ end -}}
-  {{- $_ := set ($it.spec.selector.matchLabels | default $it.spec.selector) "app" $name -}}
+  {{- with $it.spec }}{{ $_ := set (.selector.matchLabels | default .selector) "app" $name }}{{ end -}}
 {{- end -}}
 
 {{- /* The service for browsers. */ -}}
@@ -30,6 +30,7 @@
 {{- $nodes := (get $objects "StatefulSet waxwing").spec -}}
 {{- $_ := set $nodes "serviceName" (print $name "-nodes") -}}
 {{- $_ := set $nodes "replicas" (toString .Values.replicas | mustFromJson) -}}
+{{- $_ := set (get $objects "ConfigMap waxwing-size").data "expect" (toString .Values.replicas) -}}
 {{- $_ := set $nodes.template.metadata "labels" $labels -}}
 {{- with .Values.annotations }}{{ $_ := set $nodes.template.metadata "annotations" . }}{{ end -}}
 {{- $claim := (first $nodes.volumeClaimTemplates).spec -}}
@@ -45,6 +46,7 @@
   {{- $_ := set .podAffinityTerm.labelSelector "matchLabels" $labels -}}
 {{- end -}}
 {{- $_ := set (first $pod.volumes).secret "secretName" $secret -}}
+{{- $_ := set (last $pod.volumes).configMap "name" (print $name "-size") -}}
 {{- $container := first $pod.containers -}}
 {{- $tag := .Values.image.tag | default .Chart.AppVersion -}}
 {{- $_ := set $container "image" (print .Values.image.repository ":" $tag) -}}
@@ -65,16 +67,17 @@
 {{- end -}}
 
 {{- /* The variables of the manifest. */ -}}
+{{- $domain := .Values.cluster.domain | default "cluster.local" -}}
 {{- $variables := dict -}}
 {{- range $container.env -}}
   {{- $_ := set $variables .name . -}}
-  {{- if .value }}{{ $_ := set . "value" (replace "waxwing-nodes" $nodes.serviceName .value) }}{{ end -}}
+  {{- if .value }}{{ $_ := set . "value" (.value | replace "waxwing-nodes" $nodes.serviceName | replace "cluster.local" $domain) }}{{ end -}}
   {{- if and .value $.Values.ipv6 -}}
     {{- $_ := set . "value" (.value | replace "0.0.0.0" "[::]" | replace "$(POD_IP)" "[$(POD_IP)]") -}}
   {{- end -}}
 {{- end -}}
 {{- $_ := set $variables.WAXWING_CLUSTER_NAME "value" (.Values.cluster.name | default "" | toString) -}}
-{{- $_ := set $variables.WAXWING_CLUSTER_EXPECT "value" (toString .Values.replicas) -}}
+{{- $_ := set $variables.WAXWING_CLUSTER_EXPECT.valueFrom.configMapKeyRef "name" (print $name "-size") -}}
 {{- $_ := set $variables.WAXWING_KEY.valueFrom.secretKeyRef "name" $secret -}}
 
 {{- /* For the port for browsers, `env` wins over `web`, then a settings file, then the manifest. */ -}}
@@ -83,7 +86,8 @@
 {{- $env := list -}}
 {{- range $container.env -}}
   {{- $isOverridden := or (hasKey $given .name) (hasKey $webEnv .name) $given.WAXWING_CONFIG -}}
-  {{- if not (and (contains "_WEB" .name) $isOverridden) }}{{ $env = append $env . }}{{ end -}}
+  {{- $isOwnSize := and (contains "_EXPECT" .name) $given.WAXWING_CLUSTER_EXPECT -}}
+  {{- if not (or $isOwnSize (and (contains "_WEB" .name) $isOverridden)) }}{{ $env = append $env . }}{{ end -}}
 {{- end -}}
 {{- range $key, $value := $webEnv }}{{ $env = append $env (dict "name" $key "value" $value) }}{{ end -}}
 {{- $_ := set $container "env" (concat $env (.Values.env | default list)) -}}
