@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::cache::{Cache, write_atomically};
 use super::steps::{eslint, node, python_script, script};
+use crate::apt::{self, optional};
 use crate::shell::{Run as _, command, is_not_run, not_run};
 use crate::workspace::{names_in, target};
 
@@ -108,6 +109,14 @@ pub(super) fn upgrade() -> Result<()> {
             return Err(Error::other(format!("{} is a released program", node().display())));
         }
         script("scripts/checks/upgrade.py").args([&program, &node(), &release.files]).run()
+    })
+}
+
+pub(super) fn kubernetes() -> Result<()> {
+    apt::install(&[optional("test -x /usr/sbin/nft", "nftables")])?;
+    Releases::Latest.each(|release| {
+        let arguments = [release.program(), release.extract("chart")?, node()];
+        python_script("scripts/checks/deploy_kubernetes.py").args(arguments).run()
     })
 }
 

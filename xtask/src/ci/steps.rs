@@ -270,6 +270,10 @@ pub(crate) const STEPS: &[CiStep] = &[
     .if_changed(&[SERVER, DEPLOYMENT])
     .needs(TOOLS)
     .lanes(1),
+    step("kubernetes", "the generated files and the chart on a real cluster", released::kubernetes)
+        .only_full()
+        .needs(&["latest-program", "build", "pip", "npm"])
+        .lanes(2),
     step("requests", "instruction counts of complete requests", requests)
         .if_changed(&[SERVER])
         .needs(&["build", "pip"])
@@ -348,7 +352,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
     scripts/checks/contract.py scripts/checks/client_contract scripts/checks/alerts.py \
-    scripts/checks/deploy_rollback.py \
+    scripts/checks/deploy_rollback.py scripts/checks/deploy_kubernetes.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 
 pub(super) fn node() -> PathBuf {
