@@ -163,7 +163,7 @@ def kubernetes(project: Project) -> list[Container]:
     for index, address in enumerate(HOSTS.values()):
         name = f"waxwing-{index}"
         replaced = {"$(POD_NAME)": name, "$(POD_NAMESPACE)": "default", "$(POD_IP)": address}
-        replaced |= paths | {mounts["data"]: str(project.folder / name)}
+        replaced |= paths | {"$(NODES)": "3", mounts["data"]: str(project.folder / name)}
         settings = {one["name"]: one["value"] for one in container["env"] if "value" in one}
         for old, new in replaced.items():
             settings = {key: value.replace(old, new) for key, value in settings.items()}

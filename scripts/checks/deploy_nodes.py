@@ -88,6 +88,7 @@ def kubernetes(program: Path, folder: Path, network: tuple[str, int]) -> Deploym
             "$(POD_NAMESPACE)": "default",
             "$(POD_IP)": address,
             "/etc/waxwing": str(folder / "secret"),
+            "$(NODES)": "3",
             "/etc/size": str(folder),
             "/var/lib/waxwing": str(folder / name),
         }

@@ -18,7 +18,7 @@ import yaml
 FOLDER = Path(__file__).resolve().parents[1] / "deploy"
 # 30 s for the clients, 20 s for leaving the cluster, 8 s for closing.
 DRAIN_MAX_S = 60
-POD = {"POD_NAME": "waxwing-0", "POD_NAMESPACE": "default", "POD_IP": "10.0.0.5"}
+POD = {"NODES": "3", "POD_NAME": "waxwing-0", "POD_NAMESPACE": "default", "POD_IP": "10.0.0.5"}
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WAXWING")}
 
 

@@ -142,13 +142,16 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: POD_IP
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
+            - name: NODES
+              valueFrom: { configMapKeyRef: { name: waxwing-size, key: expect } }
             - { name: WAXWING_NODE_NAME, value: $(POD_NAME) }
             - { name: WAXWING_NODE_DATA_DIR, value: /var/lib/waxwing }
             - { name: WAXWING_CLUSTER_NAME, value: prod }
             - { name: WAXWING_CLUSTER_SEEDS, value: "waxwing-nodes:7401" }
             - { name: WAXWING_CLUSTER_EXPECT_FILE, value: /etc/size/expect }
-            # For images of 0.5.0, which don't read that file.
-            - { name: WAXWING_CLUSTER_EXPECT, valueFrom: { configMapKeyRef: { name: waxwing-size, key: expect } } }
+            # For images of 0.5.0, which don't read that file. This needs `value`, because after a
+            # rollback, kubectl can't replace that by `valueFrom`.
+            - { name: WAXWING_CLUSTER_EXPECT, value: $(NODES) }
             # begin cluster secret
             - { name: WAXWING_CLUSTER_SECRET_FILE, value: /etc/waxwing/gossip.keys }
             # end

@@ -77,7 +77,7 @@
   {{- end -}}
 {{- end -}}
 {{- $_ := set $variables.WAXWING_CLUSTER_NAME "value" (.Values.cluster.name | default "" | toString) -}}
-{{- $_ := set $variables.WAXWING_CLUSTER_EXPECT.valueFrom.configMapKeyRef "name" (print $name "-size") -}}
+{{- $_ := set $variables.NODES.valueFrom.configMapKeyRef "name" (print $name "-size") -}}
 {{- $_ := set $variables.WAXWING_KEY.valueFrom.secretKeyRef "name" $secret -}}
 
 {{- /* For the port for browsers, `env` wins over `web`, then a settings file, then the manifest. */ -}}
