@@ -168,7 +168,7 @@ def installed(program: Path, image: str, folder: Path) -> Iterator[tuple[Project
     rules.write_text(rules.read_text().replace('"100 5m"', '"100000 1h 64MB"'))
     generate(project, image, 3)
     (caddy,) = re.findall(r"image: (caddy:\S+)", (project.files / "caddy.yaml").read_text())
-    subprocess.run([CLUSTER, "load", "caddy", f"docker.io/library/{caddy}"], check=True)
+    subprocess.run([CLUSTER, "load", "caddy", caddy], check=True)
     project.apply()
     Nodes("default").settle(3)
     with ExitStack() as stack:
