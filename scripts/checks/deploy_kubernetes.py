@@ -33,8 +33,10 @@ CLUSTER = SCRIPTS / "checks/kubernetes-cluster.sh"
 BEGAN = time.monotonic()
 #: How long a page may need after Caddy's restart.
 RETURN_SECONDS = 15
-#: The script of 0.5.0 waits for a silent connection until Chromium gives up.
-PAGE_SECONDS = 150
+#: How long a page may need for all messages.
+PAGE_SECONDS = 40
+#: The same with the script of 0.5.0, which waits for a silent connection until Chromium gives up.
+OLD_PAGE_SECONDS = 150
 
 
 def step(what: str) -> None:
@@ -106,6 +108,7 @@ class Users:
         # The page trusts only the authority that the first Caddy has stored.
         self.browser.enter_context(page(self.data, self.shown))
         self.before_page = set(self.backend.confirmed)
+        self.page_seconds = PAGE_SECONDS
 
     def on_page(self) -> set[int]:
         shown = re.findall(r"^(\d+) has logged in", self.shown.read_text(), re.M)
@@ -148,7 +151,7 @@ class Users:
 
             wait_until(lambda: f"{who} lacks {lacks()}", seconds, lambda: not lacks(), 1)
 
-        expect_in("the page", self.on_page, PAGE_SECONDS)
+        expect_in("the page", self.on_page, self.page_seconds)
         expect_in("the subscriber", self.received.copy)
         expect_in("the history", self.stored)
         wait_until("the subscriber is present", 30, self.is_present)
@@ -213,6 +216,7 @@ def check_generated(old: Path, new: Path, folder: Path) -> None:
                 "get pod waxwing-0 --output 'jsonpath={.spec.containers[0].image}'"
             )
 
+        users.page_seconds = OLD_PAGE_SECONDS
         apply("upgrade", 3)
         users.open_page()
         apply("roll back", 3, "rollback")
