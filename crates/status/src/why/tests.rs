@@ -269,6 +269,16 @@ fn limit_to_raise_has_its_full_name() {
 }
 
 #[test]
+fn page_is_not_advised_a_pattern() {
+    let mut facts = healthy();
+    outside(&mut facts);
+    client(&mut facts).topics.push("room:*".to_owned());
+    client(&mut facts).who.front = "web".to_owned();
+    let step = "Pages have no patterns. Join each topic by its name, such as `room:7`.";
+    assert_eq!(find(&facts)[0].next_step, step);
+}
+
+#[test]
 fn steps_name_the_file_of_the_application() {
     for (request, code, expected) in [
         ("join", "namespace_topics", "Raise `topics` of the app in shop.toml."),

@@ -39,6 +39,10 @@ pub(super) fn other_topic(facts: &Facts) -> Option<Cause> {
         let text = format!("{who} is connected, but joined {joined} as a topic, not as a pattern.");
         let step = match &client.who.front[..] {
             "redis" => format!("Use PSUBSCRIBE for {joined}."),
+            "web" => format!(
+                "Pages have no patterns. Join each topic by its name, such as {}.",
+                facts.topic()
+            ),
             _ => {
                 let pattern = argument(name, "PATTERN");
                 format!("Subscribe to it as a pattern: waxwing subscribe --pattern {pattern}")
