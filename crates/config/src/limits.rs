@@ -134,7 +134,7 @@ limits! {
         at_limit "the next one gets 429.",
         setting count(1..=10_000_000);
 
-    web_channels: usize = 100, unit "channels per connection",
+    web_channels: usize = 1_000, unit "channels per connection",
         about "Channels of one browser's connection.",
         at_limit "the next join is refused with `too_many_channels`.",
         setting count(1..=100_000);
@@ -155,7 +155,7 @@ limits! {
         setting size(4 * KIB..=GIB);
 
     web_waiting: usize = 256 << 10, unit "bytes per connection",
-        about "Bytes that wait for one browser. One message may be larger. A WebSocket can hold 16 times as much while the node is busy.",
+        about "Bytes that wait for one browser. One message may be larger. A WebSocket can hold 16 times as much while the node is busy, and as much again in latest values while its line is slow.",
         at_limit "the newest messages are dropped until half of it is free. An event `gap` replaces them.",
         setting size(16 * KIB..=GIB);
 
