@@ -4,6 +4,7 @@
 //! could then connect as the user.
 
 use std::fmt;
+use std::sync::Arc;
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
@@ -31,7 +32,7 @@ const PARAMETERS: [&str; 3] = ["access_token", "token", "apikey"];
 
 /// A token or key that is not checked yet.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Credential(Box<[u8]>);
+pub(super) struct Credential(Arc<[u8]>);
 
 impl fmt::Debug for Credential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -5,9 +5,11 @@ use serde::Serialize;
 use serde_json::json;
 use waxwing_pubsub::WebForm;
 
+use super::options::remember;
 use super::{
     Channel, ChannelStep, JoinId, JoinOptions, JoinStep, Joining, Steps, push, topic_of, wire_name,
 };
+use crate::identity::Credential;
 use crate::phoenix::{
     CONTROL_TOPIC, ChannelName, ClientMessage, ClientPayload, Dialect, Status, Version, close,
     error, error_with, reply,
@@ -30,6 +32,8 @@ pub(crate) struct Channels {
     channels: Vec<Channel>,
     /// Messages for channels whose join still runs.
     held: Vec<ClientMessage>,
+    /// The last token in a join or in an event `access_token`, also if it is invalid.
+    last_token: Option<Credential>,
 }
 
 impl Channels {
@@ -43,7 +47,7 @@ impl Channels {
 
     fn new(version: Version, dialect: Option<Dialect>, form: WebForm) -> Self {
         let (last_id, channels, held) = (JoinId::default(), Vec::new(), Vec::new());
-        Self { version, dialect, form, last_id, channels, held }
+        Self { version, dialect, form, last_id, channels, held, last_token: None }
     }
 
     /// Phoenix until the first join has decided.
@@ -109,7 +113,11 @@ impl Channels {
                     .collect();
             }
         }
-        push::steps(self.form, channel, message)
+        let mut steps = push::steps(self.form, channel, message);
+        if let Some(ChannelStep::Renew { token, .. }) = steps.first_mut() {
+            *token = remember(token.clone(), &mut self.last_token);
+        }
+        steps
     }
 
     /// The next message that has waited for the end of a join. Call this after each change, and
@@ -272,11 +280,13 @@ impl Channels {
     }
 
     fn check_join(
-        &self,
+        &mut self,
         dialect: Dialect,
         message: &ClientMessage,
         channels_max: usize,
     ) -> Result<JoinOptions, Refusal> {
+        // Later joins can refer to the token of a refused one.
+        let options = JoinOptions::parse(dialect, &message.payload, &mut self.last_token);
         if &*message.topic == CONTROL_TOPIC {
             return Err(Refusal::for_good("topic_reserved", "no channel can have this name"));
         }
@@ -288,7 +298,7 @@ impl Channels {
             let message = "this connection has too many channels; leave others first";
             return Err(Refusal::limit("web_channels", "too_many_channels", message));
         }
-        JoinOptions::parse(dialect, &message.payload)
+        options
     }
 
     /// Ends the channel of a topic that is joined again. Returns the `join_ref` that its client

@@ -13,7 +13,8 @@
 //! | | `postgres_changes` | changed rows of tables |
 //! | `waxwing` | | the reply has facts about the node |
 //!
-//! `access_token` is the same for both.
+//! `access_token` is the same for both. The value `true` stands for the last token that the client
+//! has sent on this connection.
 
 use bytes::Bytes;
 use waxwing_changes::Bindings;
@@ -30,13 +31,22 @@ use crate::refusal::Refusal;
 const REPLAY_MAX: u32 = 25;
 
 impl JoinOptions {
-    pub(super) fn parse(dialect: Dialect, payload: &ClientPayload) -> Result<Self, Refusal> {
+    /// `last_token` is the client's last token. A token in the payload replaces it.
+    pub(super) fn parse(
+        dialect: Dialect,
+        payload: &ClientPayload,
+        last_token: &mut Option<Credential>,
+    ) -> Result<Self, Refusal> {
         let members = Members::of(payload);
         let token = members.text("access_token");
         // Older Supabase clients use this name.
         let token =
             token.or_else(|| members.text("user_token").filter(|_| dialect == Dialect::Realtime));
         let token = token.and_then(|token| Credential::new(token.as_bytes()));
+        let token = match token {
+            Some(token) => Some(remember(token, last_token)),
+            None => last_token.clone().filter(|_| members.get("access_token") == Some(true)),
+        };
         let options = match dialect {
             Dialect::Phoenix => phoenix(&members),
             Dialect::Realtime => supabase(&members.object("config"))?,
@@ -48,6 +58,12 @@ impl JoinOptions {
         }
         Ok(Self { token, ..options })
     }
+}
+
+/// Returns the token. Equal tokens share their memory.
+pub(super) fn remember(token: Credential, last_token: &mut Option<Credential>) -> Credential {
+    last_token.take_if(|last| *last != token);
+    last_token.get_or_insert(token).clone()
 }
 
 fn phoenix(members: &Members<'_>) -> JoinOptions {
@@ -125,7 +141,7 @@ mod tests {
     use crate::phoenix::{ClientPayload, Dialect};
 
     fn parse(dialect: Dialect, payload: &'static str) -> JoinOptions {
-        JoinOptions::parse(dialect, &ClientPayload::Json(payload.into())).unwrap()
+        JoinOptions::parse(dialect, &ClientPayload::Json(payload.into()), &mut None).unwrap()
     }
 
     #[test]
@@ -152,15 +168,37 @@ mod tests {
             changes: None,
         };
         assert_eq!(parse(Dialect::Phoenix, payload), expected);
-        let binary = JoinOptions::parse(Dialect::Phoenix, &ClientPayload::Bytes("{}".into()));
+        let binary =
+            JoinOptions::parse(Dialect::Phoenix, &ClientPayload::Bytes("{}".into()), &mut None);
         assert_eq!(binary, Ok(nothing));
+    }
+
+    #[test]
+    fn true_stands_for_the_last_token() {
+        let mut last = None;
+        for (value, expected) in [
+            ("true", ""),
+            (r#""a""#, "a"),
+            ("null", ""),
+            ("true", "a"),
+            (r#""b""#, "b"),
+            ("true", "b"),
+        ] {
+            let payload = ClientPayload::Json(format!(r#"{{"access_token":{value}}}"#).into());
+            let options = JoinOptions::parse(Dialect::Phoenix, &payload, &mut last).unwrap();
+            assert_eq!(options.token, Credential::new(expected.as_bytes()), "{value}");
+        }
     }
 
     #[test]
     fn long_presence_key_is_refused() {
         for (len, code) in [(256, None), (257, Some("key_too_long"))] {
             let payload = format!(r#"{{"key":"{}"}}"#, "k".repeat(len));
-            let parsed = JoinOptions::parse(Dialect::Phoenix, &ClientPayload::Json(payload.into()));
+            let parsed = JoinOptions::parse(
+                Dialect::Phoenix,
+                &ClientPayload::Json(payload.into()),
+                &mut None,
+            );
             assert_eq!(parsed.err().map(|refusal| refusal.code), code);
         }
     }
@@ -200,8 +238,11 @@ mod tests {
             ("true", Err("invalid_replay")),
         ] {
             let payload = format!(r#"{{"config":{{"broadcast":{{"replay":{replay}}}}}}}"#);
-            let parsed =
-                JoinOptions::parse(Dialect::Realtime, &ClientPayload::Json(payload.into()));
+            let parsed = JoinOptions::parse(
+                Dialect::Realtime,
+                &ClientPayload::Json(payload.into()),
+                &mut None,
+            );
             assert_eq!(parsed.map(|it| it.replay).map_err(|it| it.code), expected, "{replay}");
         }
     }
