@@ -13,6 +13,7 @@ mod people;
 pub(crate) mod polling;
 mod requests;
 mod rooms;
+mod slow_lines;
 mod topics;
 mod websocket;
 

@@ -184,6 +184,10 @@ impl HistoryService {
             }
         }
         let (batches, reached) = page.take(missed);
+        if batches.is_empty() && !missed.batches.is_empty() {
+            // Other topics have filled the page. A gap waits for this topic's turn, too.
+            return true;
+        }
         let reached = reached.filter(|_| !has_none);
         if reached.is_none() {
             stuck.remove(&topic);

@@ -114,6 +114,11 @@ impl HistoryService {
         })
     }
 
+    /// Whether each message of the topic makes the earlier ones outdated.
+    pub fn keeps_only_latest(&self, topic: &Topic) -> bool {
+        self.registry.history().keeps_only_latest(topic)
+    }
+
     /// Like `settled`, without another request.
     async fn settled_by_rounds(&self, joins: &[Join], until: Time) -> bool {
         let rounds = async {

@@ -35,6 +35,15 @@ pub(crate) struct GroupId(u64);
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Tick(u64);
 
+/// What a part does not receive while its page has no room.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pause {
+    /// The line is slow. A click must still reach the backend.
+    Renders,
+    /// The mailbox is full, so events wait, too.
+    All,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ScheduleLimits {
     /// The shortest time between two visits of a topic's groups.
@@ -87,7 +96,7 @@ struct Part<E> {
     shows: Option<Tick>,
     has_joined: bool,
     /// The page does not read.
-    is_paused: bool,
+    pause: Option<Pause>,
     events: VecDeque<E>,
 }
 
@@ -183,7 +192,7 @@ impl<E> Schedule<E> {
     }
 
     pub(crate) fn is_paused(&self, id: PartId) -> bool {
-        self.parts.get(&id).is_some_and(|part| part.is_paused)
+        self.parts.get(&id).is_some_and(|part| part.pause.is_some())
     }
 
     /// Whether the part shows a result from after the last change of its topics.
@@ -198,7 +207,7 @@ impl<E> Schedule<E> {
     pub(crate) fn join(&mut self, id: PartId, view: View) {
         self.hold_topics(id, &view);
         let (view, place, events) = (Arc::new(view), Place::Outside, VecDeque::new());
-        let part = Part { view, place, shows: None, has_joined: false, is_paused: false, events };
+        let part = Part { view, place, shows: None, has_joined: false, pause: None, events };
         self.parts.insert(id, part);
         self.place(id);
     }
@@ -245,12 +254,12 @@ impl<E> Schedule<E> {
         self.parts.entry(id).and_modify(|part| part.shows = None);
     }
 
-    /// A paused part receives no renders, and begins no events. Returns whether that has changed.
-    pub(crate) fn set_paused(&mut self, id: PartId, is_paused: bool) -> bool {
+    /// Returns whether the part was not paused before.
+    pub(crate) fn set_pause(&mut self, id: PartId, pause: Option<Pause>) -> bool {
         let Some(part) = self.parts.get_mut(&id) else { return false };
-        let was_paused = std::mem::replace(&mut part.is_paused, is_paused);
+        let was_paused = std::mem::replace(&mut part.pause, pause).is_some();
         self.place(id);
-        was_paused != is_paused
+        !was_paused
     }
 
     /// Moves a part to where it belongs: to its next event, into its group, or outside.
@@ -259,8 +268,8 @@ impl<E> Schedule<E> {
         let has_event = part.has_joined && !part.events.is_empty();
         match part.place {
             Place::Event { .. } => {}
-            _ if part.is_paused => self.leave_group(id),
-            _ if has_event => self.begin_event(id),
+            _ if has_event && part.pause != Some(Pause::All) => self.begin_event(id),
+            _ if part.pause.is_some() => self.leave_group(id),
             Place::Outside => self.enter_group(id),
             Place::Group { .. } => {}
         }

@@ -37,7 +37,7 @@ pub(crate) use replays::WaitingReplay;
 use super::answer::Rendered;
 use super::call::Subject;
 use super::frames::{Html, HtmlId, Page};
-use super::schedule::{PartId, Schedule, ScheduleLimits, Step};
+use super::schedule::{PartId, Pause, Schedule, ScheduleLimits, Step};
 use super::seal::Sealer;
 use super::view::View;
 use super::{Join, PartEnd, PartError, PartReport, Shared};
@@ -106,6 +106,8 @@ struct OpenPart {
     /// The part has skipped output, because its page did not read.
     lacks_output: bool,
     has_replay: bool,
+    /// The part receives its next render, even if other parts have filled the line meanwhile.
+    has_turn: bool,
     end: oneshot::Sender<PartEnd>,
 }
 
@@ -201,7 +203,8 @@ impl Site {
             Done::Event(answered) => self.finish_event(*answered).await,
             Done::Replay(waiting, response) => self.finish_replay(*waiting, response),
             Done::HasRoom(id) => {
-                self.schedule.set_paused(id, false);
+                self.parts.entry(id).and_modify(|part| part.has_turn = true);
+                self.schedule.set_pause(id, None);
                 self.repeat_output(id);
             }
         }
@@ -250,6 +253,7 @@ impl Site {
             has_rows: false,
             lacks_output: false,
             has_replay: false,
+            has_turn: false,
             end,
         };
         self.parts.insert(id, part);
@@ -333,18 +337,19 @@ impl Site {
     /// Sends a frame, and returns whether the page has room for more. If not, pass the part to
     /// `pause`.
     fn send(&self, id: PartId, frame: Bytes) -> bool {
-        self.parts.get(&id).is_none_or(|part| part.page.mailbox.push_event(frame))
+        self.parts.get(&id).is_none_or(|part| part.page.mailbox.push_render(frame))
     }
 
-    /// Lets a part skip versions until its page reads again.
+    /// Lets a part skip versions until its page and its line have room.
     fn pause(&mut self, id: PartId) {
         let Some(part) = self.parts.get(&id) else { return };
-        if !self.schedule.set_paused(id, true) {
+        let pause = if part.page.mailbox.has_room() { Pause::Renders } else { Pause::All };
+        if !self.schedule.set_pause(id, Some(pause)) {
             return;
         }
         let mailbox = part.page.mailbox.clone();
         self.running.push(Box::pin(async move {
-            mailbox.room().await;
+            mailbox.room_for_render().await;
             Done::HasRoom(id)
         }));
     }

@@ -107,6 +107,11 @@ impl History {
         self.rules.read().now().of(topic)
     }
 
+    /// Whether each message of the topic makes the earlier ones outdated.
+    pub fn keeps_only_latest(&self, topic: &Topic) -> bool {
+        self.keep(topic).is_some_and(|keep| keep.latest && keep.messages == 1)
+    }
+
     /// Lets the messages in all logs follow changed rules. A topic whose rule is gone loses its
     /// messages. Returns whether a topic with messages has begun to keep its latest one.
     pub fn apply_rules(&self, former: &HistoryRules, rules: &HistoryRules) -> bool {

@@ -8,6 +8,7 @@
 //!   bursts accepts that, because its client is not slow.
 //! - Protocols that can't report gaps get their mailbox closed instead: at once above a hard limit,
 //!   and after some time above a soft limit.
+//! - On a slow line, latest values and renders wait or are skipped (`pacing`).
 //! - Replies and other encoded messages are never dropped. A session awaits `room` before it causes
 //!   more replies.
 //!
@@ -32,6 +33,7 @@ use queue::{Awaited, QueueState, UNLIMITED};
 
 pub use behind::{Fill, Hole};
 pub use entry::{JoinRuns, MailboxEntry, Marker, concat_runs};
+pub use pacing::SlowLine;
 pub use unanswered::Unanswered;
 
 mod aside;
@@ -39,6 +41,7 @@ mod behind;
 mod entry;
 mod fair_queue;
 mod member;
+mod pacing;
 mod queue;
 mod unanswered;
 

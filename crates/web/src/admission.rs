@@ -24,6 +24,8 @@ const AGENT_LEN_MAX: usize = 128;
 /// With this parameter, messages have their id, time and sender. Applications choose names for
 /// parameters of their own, so this one has a prefix.
 const DETAILS_PARAMETER: &str = "waxwing_details";
+/// With this parameter, large frames are announced, and the client's heartbeats replace pings.
+const LINE_PARAMETER: &str = "waxwing_line";
 /// The socket of live pages. Clients add `/websocket` or `/longpoll`.
 const LIVE_SOCKET: &str = "/v1/live";
 
@@ -48,6 +50,7 @@ pub(super) fn admit(
     }?;
     let tab = Tab::of(parameter(query.unwrap_or_default(), TAB_PARAMETER).as_deref());
     let wants_details = parameter(query.unwrap_or_default(), DETAILS_PARAMETER).is_some();
+    let watches_line = parameter(query.unwrap_or_default(), LINE_PARAMETER).is_some();
     let is_live =
         parts.uri.path().rsplit_once('/').is_some_and(|(it, _)| it.ends_with(LIVE_SOCKET));
     let start = ClientStart {
@@ -59,6 +62,7 @@ pub(super) fn admit(
         tab,
         label,
         wants_details,
+        watches_line,
         is_live,
     };
     Ok((start, permit))

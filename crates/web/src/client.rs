@@ -84,6 +84,7 @@ pub(super) struct ClientStart {
     pub(super) tab: Tab,
     pub(super) label: ClientLabel,
     pub(super) wants_details: bool,
+    pub(super) watches_line: bool,
     pub(super) is_live: bool,
 }
 
@@ -132,6 +133,8 @@ pub(super) struct Client {
     /// A connection waits for its token only once.
     has_waited_for_token: bool,
     wants_details: bool,
+    watches_line: bool,
+    may_skip: bool,
 }
 
 /// What runs and what waits. Whatever waits here continues when one of `running` is done.
@@ -205,6 +208,7 @@ impl Client {
             tab,
             label,
             wants_details,
+            watches_line,
             is_live,
         } = start;
         let rates = Rates::new(&shared.deps.limits.get(), shared.deps.clock.now());
@@ -232,6 +236,8 @@ impl Client {
             has_published: false,
             has_waited_for_token: false,
             wants_details,
+            watches_line,
+            may_skip: is_live,
         }
     }
 
@@ -330,6 +336,16 @@ impl Client {
     /// Whether the client has ever sent an event to a topic.
     pub(super) const fn has_published(&self) -> bool {
         self.has_published
+    }
+
+    /// See `SocketClient::may_skip`.
+    pub(super) const fn may_skip(&self) -> bool {
+        self.may_skip
+    }
+
+    /// See `SocketClient::watches_line`.
+    pub(super) const fn watches_line(&self) -> bool {
+        self.watches_line
     }
 
     /// Charges received bytes. `Err` has the microseconds until the connection may read again.

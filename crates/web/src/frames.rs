@@ -37,6 +37,8 @@ pub(super) enum Received {
     Binary(Bytes),
     /// The client is still there.
     Ping,
+    /// The payload is that of the node's ping.
+    Pong(Bytes),
     /// The client has closed the connection. `Frames::answers` has the reply.
     Close,
 }
@@ -133,7 +135,8 @@ impl Frames {
                 }
                 Some(_) => Received::Binary(inflate(&bytes, message_max)?),
             }),
-            Ok(Message::Ping(_) | Message::Pong(_)) => Some(Received::Ping),
+            Ok(Message::Ping(_)) => Some(Received::Ping),
+            Ok(Message::Pong(payload)) => Some(Received::Pong(payload)),
             Ok(Message::Close(_)) | Err(tungstenite::Error::ConnectionClosed) => {
                 Some(Received::Close)
             }

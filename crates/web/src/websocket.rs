@@ -3,7 +3,8 @@
 //! - `upgrade` checks the HTTP request, and turns its connection into a WebSocket.
 //! - `connection` is the task of a WebSocket. It reads messages and passes them to its client.
 //! - `protocol` defines such a client.
-//! - `output` writes answers and messages.
+//! - `output` writes answers and messages, and `sizes` announces large ones.
+//! - `line` notices a slow line, and `pacer` lets the mailbox skip for it.
 //!
 //! Invariants:
 //!
@@ -13,8 +14,11 @@
 //!   its presences at once.
 
 mod connection;
+mod line;
 mod output;
+mod pacer;
 mod protocol;
+mod sizes;
 mod upgrade;
 
 pub(super) use protocol::{LastFrames, PING_INTERVAL, SocketClient};

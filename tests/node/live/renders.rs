@@ -258,3 +258,26 @@ async fn page_that_reads_nothing_skips_versions() {
     }
     assert!(received < PARTS * VERSIONS, "the node kept all versions for the page");
 }
+
+/// The socket's buffers take all versions, as those of a proxy do.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn page_with_late_pongs_skips_versions() {
+    const VERSIONS: usize = 20;
+    let site = Site::start().await;
+    let args = json!({ "bytes": 24 << 10 });
+    let part = json!({ "name": "Large", "args": args, "topics": ["team:7"], "shared": true });
+    let part = token(part, json!({}));
+    let (mut slow, mut fast) = (site.open(&part).await, site.open(&part).await);
+    // The answer to the first ping leaves with this request.
+    slow.request("access_token", json!({ "access_token": part })).await;
+    let mut version = 0;
+    for _ in 0..VERSIONS {
+        version = site.change("team:7").await;
+        shows(&mut fast, version).await;
+    }
+    // Its clicks still reach the backend.
+    slow.start_click("add").await;
+    site.backend.until("live_event", 1).await;
+    shows(&mut slow, version).await;
+    assert!(versions(&slow).len() < VERSIONS / 2, "{:?}", versions(&slow));
+}

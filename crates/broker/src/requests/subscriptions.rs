@@ -300,6 +300,12 @@ impl Attachment {
         }
     }
 
+    /// Whether a topic of this confirmed subscribe keeps only its latest value.
+    pub fn has_latest_values(&self, pending: &PendingSubscribe) -> bool {
+        let history = self.shared.router.history();
+        pending.starts.iter().any(|start| history.keeps_only_latest(&start.topic))
+    }
+
     /// Whether a possible gap must follow the reply to this subscribe. Returns `true` once, for the
     /// first subscribe that doesn't bring all missed messages.
     pub fn take_gap_due(&self, pending: &PendingSubscribe) -> bool {

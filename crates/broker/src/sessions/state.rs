@@ -360,6 +360,10 @@ impl EventReceiver {
         self.state.poll_entries(&self.limits, cx, bytes_max, take)
     }
 
+    pub fn mailbox(&self) -> &Mailbox {
+        &self.state.mailbox
+    }
+
     /// See `Mailbox::note_awake`.
     pub fn note_awake(&self) -> bool {
         self.state.mailbox.note_awake()

@@ -160,7 +160,7 @@ impl World {
             Action::Pause(at, is_paused) => {
                 let id = self.part(at)?;
                 self.pages.get_mut(&id)?.is_paused = is_paused;
-                self.schedule.set_paused(id, is_paused);
+                self.schedule.set_pause(id, is_paused.then_some(super::Pause::All));
             }
             Action::Publish(at) => {
                 let topic = Arc::from(TOPICS[at % TOPICS.len()]);

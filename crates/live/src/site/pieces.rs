@@ -126,8 +126,11 @@ impl Site {
         for topic in &view.topics {
             if let Some(last) = self.piece_topics.get(topic).and_then(|it| it.last_output.clone()) {
                 let diff = piece::diff(&view.channel, topic, &[last]);
-                has_room =
-                    part.page.mailbox.push_event(part.page.broadcast(&view.channel, "diff", &diff));
+                has_room = part.page.mailbox.push_render(part.page.broadcast(
+                    &view.channel,
+                    "diff",
+                    &diff,
+                ));
             }
         }
         if !has_room {

@@ -100,8 +100,12 @@ impl Site {
         };
         let html = html.filter(|_| redirect.is_none()).map(|text| self.html(text, title));
         let (mut encoded, channel) = (Encoded::default(), &render.view.channel);
-        let mut full = Vec::new();
+        let (mut full, mut skipped) = (Vec::new(), Vec::new());
         for &id in &audience {
+            if html.is_some() && !self.take_turn(id) {
+                skipped.push(id);
+                continue;
+            }
             let frame = match (&html, &redirect) {
                 (Some(html), _) => self.show(id, channel, html, &mut encoded),
                 (None, to) => self.redirect(id, channel, to.as_deref().unwrap_or_default()),
@@ -116,12 +120,24 @@ impl Site {
             .max(now.since(began).min(SLOW_REST_MAX));
         let topics = view.as_ref().map(|view| view.topics.clone());
         self.schedule.rendered(&render, view, now + rest);
+        for id in skipped {
+            self.pause(id);
+            self.schedule.render_after_pause(id);
+        }
         // The audience may have left.
         self.unsubscribe_unused(&topics.unwrap_or_default());
         if let Some(view) = audience.iter().find_map(|id| self.schedule.view(*id)).cloned() {
             self.repeat_rows(&audience, &view, last_row).await;
         }
         full.into_iter().for_each(|id| self.pause(id));
+    }
+
+    /// Returns false if the part skips a render, because its line has become full since its last one.
+    fn take_turn(&mut self, id: PartId) -> bool {
+        self.parts.get_mut(&id).is_none_or(|part| {
+            let has_turn = std::mem::take(&mut part.has_turn) || part.join.is_some();
+            has_turn || part.page.mailbox.has_room_for_render()
+        })
     }
 
     /// Subscribes to the topics of a new view, and ends the parts whose users may not have them.

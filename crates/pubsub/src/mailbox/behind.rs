@@ -49,6 +49,8 @@ pub(super) struct Behind {
     differences: HashMap<Topic, Difference, RandomState>,
     /// For topics with `latest`, the messages that a fill leaves out.
     replaced: HashMap<Topic, ReplacedValues, RandomState>,
+    /// The number of the last hole in which each topic has received messages.
+    served: HashMap<Topic, u64, RandomState>,
     /// Whether a task knows of the mailbox and will read for it.
     is_listed: bool,
     /// Number of calls of `begin_join` and `begin_fill`.
@@ -109,7 +111,13 @@ pub struct Fill {
 
 impl Mailbox {
     /// Like `push`, for a topic that can have history and that the mailbox subscribes to by name.
-    pub(crate) fn push_kept(&self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+    /// `is_value` returns whether the topic keeps only its latest message. It runs under the lock.
+    pub(crate) fn push_kept(
+        &self,
+        batch: &Arc<Batch>,
+        is_value: &dyn Fn() -> bool,
+        now: Time,
+    ) -> PushOutcome {
         if self.wants_each_match() {
             return self.push(batch, now);
         }
@@ -117,7 +125,7 @@ impl Mailbox {
             return PushOutcome::Behind { is_new: false };
         }
         let mut state = self.state.lock();
-        let pushed = state.push_kept(batch, now);
+        let pushed = state.push_kept(batch, is_value, now);
         if matches!(pushed, PushOutcome::Behind { .. }) {
             wake_after_change(state);
         } else {
@@ -173,18 +181,19 @@ impl Mailbox {
     }
 
     /// The topics that this mailbox is behind on, apart from joins and those that are being read.
-    /// If there are none, the mailbox is listed again when it next falls behind.
+    /// The topic that has waited longest is first. If there are none, the mailbox is listed again
+    /// when it next falls behind.
     pub fn take_behind(&self) -> Vec<Topic> {
         let mut state = self.state.lock();
         let Some(behind) = &mut state.behind else { return Vec::new() };
         let waiting = behind.topics.iter().filter(|(_, one)| matches!(one, Missing::Since(..)));
         let mut topics: Vec<Topic> = waiting.map(|(topic, _)| topic.clone()).collect();
         // The order of the map differs between runs, and a simulation must repeat exactly.
-        topics.sort_unstable_by_key(Topic::hash64);
+        topics.sort_by_cached_key(|topic| (behind.served.get(topic).copied(), topic.hash64()));
         behind.is_listed = !topics.is_empty();
         if behind.topics.is_empty() {
             // Frees the memory.
-            behind.topics = HashMap::default();
+            (behind.topics, behind.served) = Default::default();
         }
         topics
     }
@@ -238,8 +247,10 @@ impl Mailbox {
         let missing = state.behind.as_mut().and_then(|behind| {
             behind.differences.remove(topic);
             behind.replaced.remove(topic);
+            behind.served.remove(topic);
             behind.topics.remove(topic)
         });
+        state.forget_values(topic);
         if let Some(Missing::Filling { later, .. }) = missing {
             state.bytes -= cost_of(later.as_deref());
         }
@@ -292,7 +303,12 @@ impl Behind {
 }
 
 impl QueueState {
-    fn push_kept(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+    fn push_kept(
+        &mut self,
+        batch: &Arc<Batch>,
+        is_value: &dyn Fn() -> bool,
+        now: Time,
+    ) -> PushOutcome {
         if self.is_closed() {
             return PushOutcome::Closed;
         }
@@ -300,20 +316,25 @@ impl QueueState {
             return self.push_without_log(batch, now);
         }
         match self.behind.as_mut().filter(|behind| !behind.differences.is_empty()) {
-            None => self.push_logged(batch, now),
+            None => self.push_logged(batch, is_value, now),
             Some(behind) if behind.holds_back(batch) => {
                 let is_new =
                     self.fall_behind(batch.topic(), batch.position_before(), GapReason::Link);
                 PushOutcome::Behind { is_new }
             }
             Some(behind) => match behind.new_part(batch) {
-                Some(part) => self.push_logged(&part, now),
+                Some(part) => self.push_logged(&part, is_value, now),
                 None => PushOutcome::Behind { is_new: false },
             },
         }
     }
 
-    fn push_logged(&mut self, batch: &Arc<Batch>, now: Time) -> PushOutcome {
+    fn push_logged(
+        &mut self,
+        batch: &Arc<Batch>,
+        is_value: &dyn Fn() -> bool,
+        now: Time,
+    ) -> PushOutcome {
         let (cost, skipped) = (batch.cost(), PushOutcome::Behind { is_new: false });
         let has_room = self.pinned() + cost <= self.current_limit();
         // A later mark replaces one that is left out.
@@ -331,6 +352,14 @@ impl QueueState {
             }
             self.bytes -= cost_of(later.take().as_deref());
             return skipped;
+        }
+        if self.pacing().is_some() && !self.is_aside(batch.topic()) {
+            if is_mark && self.delays(batch.topic()) {
+                return skipped;
+            }
+            if !is_mark && is_value() && self.delay(batch, now) {
+                return PushOutcome::Queued;
+            }
         }
         if !self.is_too_much(batch, cost) {
             return self.push(|| MailboxEntry::Batch(batch.clone()), batch, cost, now);
@@ -427,6 +456,10 @@ impl QueueState {
             behind.replaced.insert(topic.clone(), replaced);
         } else if let Some(replaced) = behind.replaced.get(topic) {
             fill.batches.retain(|batch| !replaced.has(batch));
+        }
+        // Joins leave no entry, because no task would free it.
+        if filled.after.is_some() && !fill.batches.is_empty() {
+            behind.served.insert(topic.clone(), filled.number);
         }
         let mut difference = behind.differences.remove(topic).unwrap_or_default();
         let mut end = filled.upto.clone();

@@ -31,7 +31,7 @@ const ALONE_BYTES: usize = 16 * 1024;
 /// `Mailbox::close_if_stalled` frees it.
 const KEPT_ENTRIES: RangeInclusive<usize> = 5..=256;
 /// A burst can be this many times as large as the limit.
-const BURST_TIMES: usize = 16;
+pub(super) const BURST_TIMES: usize = 16;
 /// A receiver that has taken nothing for this long no longer slows its publishers down.
 const PACE_PATIENCE: Duration = Duration::from_millis(100);
 
@@ -105,6 +105,9 @@ impl QueueState {
     }
 
     pub(super) fn append(&mut self, entry: MailboxEntry) {
+        if self.pacing().is_some() {
+            self.release_before(&entry);
+        }
         match &entry {
             MailboxEntry::Gap(gap) => self.count_gap(gap.reason),
             MailboxEntry::Event(_) => self.events += 1,
@@ -458,8 +461,10 @@ impl QueueState {
         let Some(gap) = self.set_gap_aside(gap) else { return };
         // A gap that must wait for an answer must not join a gap that the client may get before the
         // answer.
-        let may_join =
-            !self.is_dropping() && self.held.as_ref().is_none_or(|held| !held.begins_with(&gap));
+        // Nor may it pass values that wait for the line.
+        let may_join = !self.is_dropping()
+            && self.pacing().is_none()
+            && self.held.as_ref().is_none_or(|held| !held.begins_with(&gap));
         let repeats = !gap.certain
             && may_join
             && matches!(self.last(), Some(MailboxEntry::Gap(last)) if **last == gap);
@@ -549,6 +554,8 @@ impl QueueState {
 pub(in crate::mailbox) enum Awaited {
     /// The session may cause one more reply.
     Room,
+    /// A live part may send more.
+    Render,
     HalfEmpty,
     /// The mailbox is closed.
     End,
@@ -565,6 +572,7 @@ impl QueueState {
     fn is_met(&self, awaited: Awaited) -> bool {
         match awaited {
             Awaited::Room => self.has_room(),
+            Awaited::Render => self.has_room_for_render(),
             Awaited::HalfEmpty => self.pinned() <= self.half(),
             Awaited::End => false,
         }

@@ -8,6 +8,7 @@
 //!   batch that some subscribers still have to get. `position_of` takes that into account.
 //! - **Marks.** A quiet topic sends its position to its subscribers from time to time.
 
+use std::cell::LazyCell;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -289,7 +290,8 @@ impl Registry {
                 let mark = Arc::new(Batch::mark(topic.clone(), origin.clone(), position));
                 let slice = all.iter().skip(from).take(SLICE);
                 for mailbox in slice.filter(|mailbox| !mailbox.wants_each_match()) {
-                    self.record(mailbox.push_kept(&mark, now), &mark, mailbox, &mut delivery);
+                    let pushed = mailbox.push_kept(&mark, &|| false, now);
+                    self.record(pushed, &mark, mailbox, &mut delivery);
                 }
                 from += SLICE;
                 more = from < all.len();
@@ -307,9 +309,11 @@ impl Registry {
         delivery: &mut Delivery,
     ) -> u64 {
         let mut each_match = 0;
+        // Only mailboxes with a slow line look the rule up.
+        let is_value = LazyCell::new(|| self.history.keeps_only_latest(batch.topic()));
         for mailbox in mailboxes.iter().filter(|mailbox| !is_excluded(batch, mailbox)) {
             each_match += u64::from(mailbox.wants_each_match());
-            self.record(mailbox.push_kept(batch, now), batch, mailbox, delivery);
+            self.record(mailbox.push_kept(batch, &|| *is_value, now), batch, mailbox, delivery);
         }
         each_match
     }

@@ -285,6 +285,8 @@ impl Client {
             None => self.channels.joined(join.id, &response),
         };
         let Some(session) = &self.session else { return };
+        // Supabase's clients would not report the gaps.
+        self.may_skip |= !self.form().is_of_supabase() && session.has_latest_values(&pending);
         session.activate(pending, &confirmed, answer.unwrap_or_default());
         if let Some(watch) = watch {
             session.begin_watch(watch);

@@ -19,6 +19,7 @@ use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::input::{Input, Read};
 
 use super::output::{CLOSE_TIME_MAX, ClientSocket, Stop};
+use super::pacer::Pacer;
 use super::{LastFrames, SocketClient, code};
 use crate::WebInner;
 use crate::frames::{FrameError, Frames, Received};
@@ -27,6 +28,8 @@ use crate::listener::Peer;
 
 /// A client from which nothing arrives for this long is gone.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// Our scripts send a heartbeat after 10 quiet seconds, unless the browser delays their timers.
+const HEARTBEAT_SILENCE: Duration = Duration::from_secs(12);
 
 pub(super) struct Connection<C> {
     shared: Arc<WebInner>,
@@ -142,7 +145,10 @@ impl<C: SocketClient> Connection<C> {
 
     /// Writes answers and messages until none is left or the socket accepts no more.
     fn write(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
-        let Self { socket, receiver, frames, client, .. } = self;
+        let Self { socket, receiver, frames, client, shared, .. } = self;
+        if client.may_skip() && socket.pacer.is_none() {
+            socket.pacer = Some(Box::new(Pacer::new(shared.deps.clock)));
+        }
         match socket.poll_write(cx, receiver.as_mut(), frames, client) {
             Poll::Pending => Ok(()),
             Poll::Ready(Stop::Lost) => Err(End::Lost),
@@ -163,11 +169,17 @@ impl<C: SocketClient> Connection<C> {
                 // The node itself reads nothing.
                 self.heard = now;
             }
-            let Some(wait) = next_ping(now.since(self.heard), C::PING_INTERVAL) else {
+            let silence = now.since(self.heard);
+            let Some(wait) = next_ping(silence, C::PING_INTERVAL) else {
                 return Poll::Ready(End::Close(LastFrames(close_frame(code::PROTOCOL, ""))));
             };
-            self.socket.output.push(self.client.ping(now.since(self.heard)));
-            self.ping_in(wait, cx);
+            if self.client.watches_line() && silence < HEARTBEAT_SILENCE {
+                // Its own heartbeats keep the connection busy.
+                self.ping_in(C::PING_INTERVAL - silence, cx);
+            } else {
+                self.socket.output.push(self.client.ping(silence));
+                self.ping_in(wait, cx);
+            }
         }
         if self.receiver.is_some() {
             return Poll::Pending;
@@ -281,6 +293,11 @@ impl<C: SocketClient> Connection<C> {
                 Some(Received::Close) => return Err(End::Closed),
                 Some(Received::Ping) => {
                     self.client.note_pong();
+                    continue;
+                }
+                Some(Received::Pong(payload)) => {
+                    self.client.note_pong();
+                    self.socket.pacer.iter_mut().for_each(|pacer| pacer.note_pong(&payload));
                     continue;
                 }
                 None => continue,

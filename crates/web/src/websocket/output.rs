@@ -12,6 +12,8 @@ use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::output::Output;
 
+use super::pacer::Pacer;
+use super::sizes::{LARGE_BYTES, announced};
 use super::{LastFrames, SocketClient};
 use crate::deflate::{self, compressed};
 use crate::frames::Frames;
@@ -27,6 +29,7 @@ const REPLY_WRITES_MIN: u8 = 8;
 pub(super) struct ClientSocket {
     pub(super) io: Io,
     pub(super) output: Output,
+    pub(super) pacer: Option<Box<Pacer>>,
     /// Number of writes in a row that had replies and no messages.
     reply_writes: u8,
 }
@@ -42,7 +45,7 @@ pub(super) enum Stop {
 
 impl ClientSocket {
     pub(super) fn new(io: Io) -> Self {
-        Self { io, output: Output::default(), reply_writes: 0 }
+        Self { io, output: Output::default(), pacer: None, reply_writes: 0 }
     }
 
     /// Whether the client has lately received nothing but replies.
@@ -69,6 +72,10 @@ impl ClientSocket {
                     if written > 0 {
                         session.note_progress();
                     }
+                    self.ping();
+                    if let Some(pacer) = &mut self.pacer {
+                        pacer.update(cx, session.mailbox(), false);
+                    }
                     return session.poll_ended(cx).map(Stop::SessionEnded);
                 }
             }
@@ -82,23 +89,53 @@ impl ClientSocket {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
+            if let Some(pacer) = &mut self.pacer {
+                pacer.update(cx, session.mailbox(), true);
+            }
             let mut entries: SmallVec<[MailboxEntry; 64]> = SmallVec::new();
             let mut take = |entry| entries.push(entry);
-            if let Err(reason) = ready!(session.poll_entries(cx, WRITE_BYTES_MAX, &mut take)) {
-                return Poll::Ready(Stop::SessionEnded(reason));
+            match session.poll_entries(cx, WRITE_BYTES_MAX, &mut take) {
+                Poll::Ready(Ok(())) => {}
+                Poll::Ready(Err(reason)) => return Poll::Ready(Stop::SessionEnded(reason)),
+                Poll::Pending if self.ping() => continue,
+                Poll::Pending => return Poll::Pending,
             }
             let has_messages = entries.iter().any(|entry| matches!(entry, MailboxEntry::Batch(_)));
             self.reply_writes = if has_messages { 0 } else { self.reply_writes.saturating_add(1) };
             // Encode outside the mailbox's lock. The first client encodes a message for all.
             let send = |runs: &[&Bytes]| {
-                if !frames.deflates || runs.iter().all(|run| run.len() < deflate::BYTES_MIN) {
-                    return self.output.send(&self.io, runs);
+                let has = |bytes| runs.iter().any(|run| run.len() >= bytes);
+                let compresses = frames.deflates && has(deflate::BYTES_MIN);
+                let announces = client.watches_line() && has(LARGE_BYTES);
+                if !compresses && !announces {
+                    return self.send(runs);
                 }
-                let runs: SmallVec<[Bytes; 8]> = runs.iter().map(|run| compressed(run)).collect();
-                self.output.send(&self.io, &SmallVec::<[&Bytes; 8]>::from_iter(&runs))
+                let change = if compresses { compressed } else { Bytes::clone };
+                let mut runs: SmallVec<[Bytes; 8]> = runs.iter().map(|run| change(run)).collect();
+                if announces {
+                    runs = runs.into_iter().flat_map(announced).collect();
+                }
+                self.send(&SmallVec::<[&Bytes; 8]>::from_iter(&runs))
             };
             written += client.encode(&mut entries, send);
         }
+    }
+
+    /// Returns the number of bytes that the socket has accepted.
+    #[inline]
+    fn send(&mut self, runs: &[&Bytes]) -> usize {
+        if let Some(ping) = self.pacer.as_mut().and_then(|pacer| pacer.count(runs)) {
+            self.output.push(ping);
+        }
+        let written = self.output.send(&self.io, runs);
+        self.ping();
+        written
+    }
+
+    /// Adds a numbered ping to the output if one is due. Returns whether it has.
+    #[inline]
+    fn ping(&mut self) -> bool {
+        self.pacer.as_mut().and_then(|it| it.ping()).map(|ping| self.output.push(ping)).is_some()
     }
 
     /// Writes the last frames, and closes the socket. A client that does not read them loses them.

@@ -34,6 +34,16 @@ pub(crate) trait SocketClient: Send + 'static {
 
     fn note_pong(&self) {}
 
+    /// Whether the client has live parts, or latest values for which it would receive gaps.
+    fn may_skip(&self) -> bool {
+        false
+    }
+
+    /// Whether the client is one of our scripts, which close a silent connection.
+    fn watches_line(&self) -> bool {
+        false
+    }
+
     /// Whether the client has shown a valid credential when it connected.
     fn is_known(&self) -> bool {
         false
@@ -82,6 +92,14 @@ pub(crate) trait SocketClient: Send + 'static {
 impl SocketClient for Client {
     fn note_pong(&self) {
         self.note_pong();
+    }
+
+    fn may_skip(&self) -> bool {
+        self.may_skip()
+    }
+
+    fn watches_line(&self) -> bool {
+        self.watches_line()
     }
 
     fn is_known(&self) -> bool {

@@ -158,7 +158,7 @@ impl Model {
             self.numbers[start] = batch.last();
             if self.topics[at].is_subscribed {
                 batch.set_position(self.position());
-                let pushed = self.mailbox.push_kept(&batch, NOW);
+                let pushed = self.mailbox.push_kept(&batch, &|| false, NOW);
                 self.note(matches!(pushed, PushOutcome::Behind { is_new: true }));
             }
         }
@@ -175,7 +175,10 @@ impl Model {
         }
         let is_new = if arrives {
             batch.set_position(self.position());
-            matches!(self.mailbox.push_kept(&batch, NOW), PushOutcome::Behind { is_new: true })
+            matches!(
+                self.mailbox.push_kept(&batch, &|| false, NOW),
+                PushOutcome::Behind { is_new: true }
+            )
         } else {
             self.mailbox.fall_behind(&topic(at), before)
         };
@@ -185,7 +188,7 @@ impl Model {
     fn mark(&self, at: usize) {
         if self.topics[at].is_subscribed {
             let mark = Arc::new(Batch::mark(topic(at), origin(0), self.position()));
-            let pushed = self.mailbox.push_kept(&mark, NOW);
+            let pushed = self.mailbox.push_kept(&mark, &|| false, NOW);
             assert_ne!(pushed, PushOutcome::Behind { is_new: true }, "a mark causes no read");
         }
     }
@@ -331,7 +334,7 @@ fn freed_messages_make_room_for_waiting_task() {
     assert!(mailbox.begin_fill(&topic(0), Position::default(), join).is_some());
     let later = batch(0, 0, 1, 3_000);
     later.set_position(Position::default());
-    assert_eq!(mailbox.push_kept(&Arc::new(later), NOW), PushOutcome::Queued);
+    assert_eq!(mailbox.push_kept(&Arc::new(later), &|| false, NOW), PushOutcome::Queued);
     let mut half_empty = pin!(mailbox.half_empty());
     let wakes = Arc::new(Wakes::default());
     let waker = Waker::from(wakes.clone());
@@ -369,7 +372,7 @@ fn discarded_join_delivers_nothing() {
     let other = Arc::new(batch(1, 0, 2, 10));
     other.set_position(Position::default());
     mailbox.fill(&topic(0), &hole, Fill { batches: vec![missed], ..Fill::default() });
-    mailbox.push_kept(&other, NOW);
+    mailbox.push_kept(&other, &|| false, NOW);
     mailbox.forget_behind(&topic(0));
     mailbox.discard(&request);
     let mut taken = Vec::new();
@@ -394,7 +397,7 @@ fn position_never_falls_while_members_are_silent() {
     let publish = |number| {
         let batch = batch(0, 1, number, 10);
         batch.set_position(position(3, number));
-        mailbox.push_kept(&Arc::new(batch), NOW);
+        mailbox.push_kept(&Arc::new(batch), &|| false, NOW);
     };
     let join = Some(mailbox.begin_join(&topic(0), position(5, 0)));
     let hole = mailbox.begin_fill(&topic(0), position(3, 0), join).unwrap();
@@ -434,8 +437,8 @@ fn ceiling_lowers_positions_until_its_start_returns() {
     let join = Some(mailbox.begin_join(&topic(0), two_starts([1, 0])));
     let hole = mailbox.begin_fill(&topic(0), two_starts([5, 0]), join).unwrap();
     mailbox.fill(&topic(0), &hole, Fill { position: two_starts([3, 0]), ..Fill::default() });
-    mailbox.push_kept(&with_position(1, [5, 1]), NOW);
-    mailbox.push_kept(&with_position(0, [6, 1]), NOW);
+    mailbox.push_kept(&with_position(1, [5, 1]), &|| false, NOW);
+    mailbox.push_kept(&with_position(0, [6, 1]), &|| false, NOW);
     assert_eq!(take_positions(&mailbox), [two_starts([3, 1])]);
     let hole = mailbox.begin_fill(&topic(0), two_starts([6, 1]), None).unwrap();
     assert_eq!(hole.after, Some(two_starts([3, 1])));
@@ -453,10 +456,29 @@ fn value_does_not_overtake_a_waiting_one() {
     };
     let join = Some(mailbox.begin_join(&topic(0), Position::default()));
     let hole = mailbox.begin_fill(&topic(0), two_starts([0, 0]), join).unwrap();
-    mailbox.push_kept(&stamped(0, [1, 0], 1), NOW);
+    mailbox.push_kept(&stamped(0, [1, 0], 1), &|| false, NOW);
     let (batches, position) = (vec![stamped(1, [0, 2], 2)], two_starts([0, 2]));
     let fill = Fill { batches, beyond: position.clone(), position, ..Fill::default() };
     mailbox.fill(&topic(0), &hole, fill);
-    mailbox.push_kept(&stamped(1, [1, 2], 2), NOW);
+    mailbox.push_kept(&stamped(1, [1, 2], 2), &|| false, NOW);
     assert_eq!(take_positions(&mailbox), [two_starts([1, 1]), two_starts([1, 2])]);
+}
+
+#[test]
+fn topic_that_has_waited_longest_reads_first() {
+    let mailbox = Mailbox::new(1, SessionId([1; 16]), 100_000);
+    (0..3).for_each(|at| _ = mailbox.fall_behind(&topic(at), Position::default()));
+    let mut served = Vec::new();
+    for number in 1..=6 {
+        // Each page has room for one topic, which remains behind.
+        let first = mailbox.take_behind().remove(0);
+        let at = (0..3).find(|at| topic(*at) == first).unwrap();
+        let hole = mailbox.begin_fill(&first, Position::default(), None).unwrap();
+        let (batches, reached) = (vec![Arc::new(batch(at, 0, number, 10))], hole.after.clone());
+        mailbox.fill(&first, &hole, Fill { batches, reached, ..Fill::default() });
+        served.push(at);
+    }
+    assert_eq!(served[..3], served[3..]);
+    served[..3].sort_unstable();
+    assert_eq!(served[..3], [0, 1, 2]);
 }

@@ -1,5 +1,5 @@
 //! State that few mailboxes need: those that are closed, that have lost messages, that are too full,
-//! or that tasks wait for.
+//! whose line is slow, or that tasks wait for.
 
 use std::task::Waker;
 use std::time::Duration;
@@ -10,12 +10,15 @@ use super::{Awaited, QueueState};
 use crate::GapReason;
 use crate::gap::{Dropped, GapCounts};
 use crate::mailbox::Closed;
+use crate::mailbox::pacing::Pacing;
 
 #[derive(Debug, Default)]
-pub(super) struct RareState {
+pub(in crate::mailbox) struct RareState {
     closed: Option<Closed>,
     /// Present while new messages are dropped.
     pub(super) dropping: Option<Box<Dropped>>,
+    /// Present while the client's line is slow.
+    pub(in crate::mailbox) pacing: Option<Box<Pacing>>,
     pub(super) waiting: Vec<(Awaited, Waker)>,
     /// Since when the mailbox is above its soft limit.
     pub(super) over_soft_limit_since: Option<Time>,
@@ -28,6 +31,7 @@ impl RareState {
     fn is_unused(&self) -> bool {
         self.closed.is_none()
             && self.dropping.is_none()
+            && self.pacing.is_none()
             && self.waiting.is_empty()
             && self.over_soft_limit_since.is_none()
             && self.dropped == 0
@@ -37,7 +41,7 @@ impl RareState {
 
 impl QueueState {
     /// Creates the state on first use.
-    pub(super) fn rare(&mut self) -> &mut RareState {
+    pub(in crate::mailbox) fn rare(&mut self) -> &mut RareState {
         self.rare.get_or_insert_default()
     }
 
@@ -72,9 +76,20 @@ impl QueueState {
         self.closed().is_some()
     }
 
-    /// Keeps the first reason.
+    /// Keeps the first reason. Values that wait for the line end with the connection.
     pub(in crate::mailbox) fn close(&mut self, why: Closed) {
         self.rare().closed.get_or_insert(why);
+        self.rare().pacing = None;
+    }
+
+    #[inline]
+    pub(in crate::mailbox) fn pacing(&self) -> Option<&Pacing> {
+        self.rare.as_ref()?.pacing.as_deref()
+    }
+
+    #[inline]
+    pub(in crate::mailbox) fn pacing_mut(&mut self) -> Option<&mut Pacing> {
+        self.rare.as_mut()?.pacing.as_deref_mut()
     }
 
     #[inline]
