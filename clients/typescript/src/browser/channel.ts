@@ -48,6 +48,9 @@ interface SharedWishes extends Wishes {
 /** How long the answer to an event may take, and how long an event waits for a connection. */
 const ANSWER_MS = 10_000;
 const CONNECTION_MS = 5000;
+/** So many refused joins have the pauses of phoenix.js. Later pauses double, up to a limit. */
+const QUICK_JOINS = 3;
+const PAUSE_MS_MAX = 60_000;
 /** These refusals end by themselves, so only a second one in a row is reported. */
 const TEMPORARY = [
   'token_expired',
@@ -98,10 +101,14 @@ export class SharedChannel {
     readonly topic: string,
     private readonly context: ChannelContext,
   ) {
-    const newRequest = () => new JoinRequest(context.tokens, (user) => this.wishes(user));
+    const newRequest = (): JoinRequest<SharedWishes> => {
+      const isWanted = (): boolean => request === this.request && this.channel.state === 'joining';
+      const request = new JoinRequest(context.tokens, (user) => this.wishes(user), isWanted);
+      return request;
+    };
     this.request = newRequest();
     this.olderToken = context.tokens.text;
-    this.stopRenewals = context.tokens.renewals.add((token) => this.renew(token));
+    this.stopRenewals = context.tokens.renewals.add((token) => context.frames.hasSent(token) || this.renew(token));
     const channel = (this.channel = context.socket.channel(topic, () => (this.request = newRequest())));
     channel.onMessage = (event, payload, ref) => {
       // Whatever arrives between two joins arrives again after the second one.
@@ -112,6 +119,8 @@ export class SharedChannel {
     // The answer to an event also counts after the channel has joined again.
     const isMember = channel.isMember.bind(channel);
     channel.isMember = (name, event, payload, joinRef) => isMember(name, event, payload, event === 'phx_reply' ? null : joinRef);
+    const usualPause = channel.rejoinTimer.timerCalc.bind(channel.rejoinTimer);
+    channel.rejoinTimer.timerCalc = (attempt) => this.longPause() ?? usualPause(attempt);
     channel.onError((error) => {
       if (error?.reason === 'token_expired') context.tokens.refuse(this.request.token);
       this.lost();
@@ -323,15 +332,16 @@ export class SharedChannel {
     return new WaxwingError('not_joined', text, hint, topic);
   }
 
-  /** Sends a new token before the node ends the connection of the old one. */
+  /** Sends a new token before the node ends the connection of the old one. It applies to all channels. */
   private renew(token: string): void {
-    if (this.state !== 'joined') return;
     const { context } = this;
+    if (this.channel.state !== 'joined') return;
+    context.frames.noteToken(token);
     this.push('access_token', { access_token: token }).then(
       () => context.tokens.acceptRenewal(),
       (error: WaxwingError) => {
-        // All channels send the token. The first one reports that it is refused.
-        if (this.state === 'left' || !context.tokens.refuseRenewal(token)) return;
+        context.frames.noteToken(undefined);
+        if (!context.tokens.refuseRenewal(token) || this.state === 'left') return;
         context.report(error.response ? refused(this.topic, error.response, token) : error);
       },
     );
@@ -380,7 +390,11 @@ export class SharedChannel {
     this.lost();
     const code = refusal.reason ?? '';
     this.withheld = undefined;
-    if (OF_TOKEN.includes(code)) this.context.tokens.refuse(this.request.token);
+    if (OF_TOKEN.includes(code)) {
+      this.context.tokens.refuse(this.request.token);
+      // Nodes before 0.6.0 don't remember a token that they have refused.
+      this.context.frames.noteToken(undefined);
+    }
     if (this.removal && !TEMPORARY.includes(code) && OF_TOKEN.includes(code)) return this.endIfRemoved();
     if (isRemoval(refusal)) {
       this.removal = refusal;
@@ -395,7 +409,17 @@ export class SharedChannel {
     if (code === 'token_expired' && this.refusals.length === 0) this.waitForNextToken();
     const isReported = TEMPORARY.includes(code) ? this.refusals.length === 1 : !this.refusals.includes(code);
     this.refusals.push(code);
+    // phoenix.js has set its timer before this refusal was counted.
+    if (this.longPause() !== undefined) this.channel.rejoinTimer.scheduleTimeout();
     if (isReported) this.fail(refused(this.topic, refusal, this.request.token));
+  }
+
+  /** Hundreds of rooms can be refused together, so a refusal that lasts makes the joins rare. */
+  private longPause(): number | undefined {
+    const { refusals } = this;
+    const code = refusals.at(-1) ?? '';
+    if (refusals.length <= QUICK_JOINS || TEMPORARY.includes(code) || /^(handler_|timeout$)/.test(code)) return undefined;
+    return Math.min(10_000 * 2 ** (refusals.length - QUICK_JOINS), PAUSE_MS_MAX) * (0.5 + Math.random() / 2);
   }
 
   /** A node delays a refusal by up to 4 s, so the waiting events get their full time for the next join. */

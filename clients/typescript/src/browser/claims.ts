@@ -5,13 +5,15 @@ export interface Claims {
   exp?: number;
   /** The user. */
   sub?: string;
+  iss?: string;
+  namespace?: string;
 }
 
 /** The claims of a JWT. A key has none. */
 export function claimsOf(token: string): Claims {
   try {
-    const { iat, exp, sub } = JSON.parse(decode(token.split('.')[1] ?? '')) as Claims;
-    return { iat: Number.isFinite(iat) ? iat : undefined, exp: Number.isFinite(exp) ? exp : undefined, sub };
+    const { iat, exp, sub, iss, namespace } = JSON.parse(decode(token.split('.')[1] ?? '')) as Claims;
+    return { iat: Number.isFinite(iat) ? iat : undefined, exp: Number.isFinite(exp) ? exp : undefined, sub, iss, namespace };
   } catch {
     return {};
   }

@@ -1,3 +1,4 @@
+import { brief } from '../input.js';
 import { optionsError } from '../options.js';
 import { socketAddresses, type Address } from './address.js';
 import { SharedChannel } from './channel.js';
@@ -5,6 +6,7 @@ import { checkText, WaxwingError } from './errors.js';
 import { Failover, pauseBefore } from './failover.js';
 import { Frames } from './frames.js';
 import type { JoinOptions } from './join.js';
+import { LineWatch, NO_HEARTBEAT, WATCHES_LINE } from './line.js';
 import { Listeners } from './listeners.js';
 import { Outage } from './outage.js';
 import { Socket } from './phoenix.js';
@@ -56,6 +58,7 @@ export function connect(first?: Address | ConnectOptions, options?: ConnectOptio
 /** A connection to the cluster, which all rooms share. */
 export class Client {
   private readonly socket: Socket;
+  private readonly line: LineWatch;
   private readonly frames: Frames;
   private readonly tokens: Tokens;
   private readonly storage: AppStorage;
@@ -85,7 +88,8 @@ export class Client {
     );
     this.outage = new Outage(addresses, (error) => this.report(error));
     this.socket = new Socket(addresses[0]!, {
-      params: () => ({ tab: this.tab, ...(options.details === false ? {} : { waxwing_details: 1 }) }),
+      ...NO_HEARTBEAT,
+      params: () => ({ tab: this.tab, ...WATCHES_LINE, ...(options.details === false ? {} : { waxwing_details: 1 }) }),
       sessionStorage: session ?? memoryStorage(),
       // Others see who is online, also if the window is in the background.
       reconnectWhenHidden: true,
@@ -94,6 +98,7 @@ export class Client {
       longPollFallbackMs: options.longPollFallbackMs,
     });
     this.failover = new Failover(addresses, this.socket, options.longPollFallbackMs);
+    this.line = new LineWatch(this.socket);
     this.frames = new Frames(this.socket);
     this.observe(this.socket);
   }
@@ -116,6 +121,7 @@ export class Client {
     }
     checkText('topic', topic);
     warnOfOptions('join(topic, options)', options, JOIN_OPTIONS);
+    if (topic.includes('*') && !this.channels.has(topic)) warnOfPattern(topic);
     if (this.channels.size === 0) this.tokens.forget();
     const channel = this.channels.get(topic) ?? new SharedChannel(topic, {
       socket: this.socket,
@@ -164,6 +170,7 @@ export class Client {
     this.tokens.stop();
     this.outage.end();
     this.failover.end();
+    this.line.stop();
     this.stopWaking?.();
     // After this answer, the node has carried out everything that the page has sent.
     await this.isSilentFor(CLOSE_MS);
@@ -189,7 +196,7 @@ export class Client {
     }
   }
 
-  /** A connection can look open long after it has ended. phoenix.js would need a minute to notice. */
+  /** A connection can look open long after it has ended, and the timers of `line` have slept. */
   private async wake(): Promise<void> {
     this.tokens.wake();
     const { connections } = this;
@@ -238,6 +245,12 @@ export class Client {
     if (this.errors.isEmpty) platform.console.warn(`waxwing: ${error.message}`);
     else void this.errors.call(error);
   }
+}
+
+/** A topic may have this character, so the join continues. */
+function warnOfPattern(topic: string): void {
+  const text = `${brief(topic)}: pages have no patterns, so this room receives only the topic with this exact name`;
+  platform.console.warn(`waxwing: ${text}; join each topic by its name`);
 }
 
 /** Nodes serve this client, so after their upgrade an exception would stop unchanged pages. */

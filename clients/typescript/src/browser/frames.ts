@@ -1,5 +1,6 @@
 // Keeps frames from the node that would end the connection of all rooms. The page refuses them
-// itself, with the reply that a node gives to an invalid request.
+// itself, with the reply that a node gives to an invalid request. Also keeps a connection from
+// sending its token with each join.
 import { frameTooLarge, reasonOf } from '../input.js';
 import { Batches } from './batches.js';
 import { JoinRequest } from './join.js';
@@ -14,6 +15,8 @@ export class Frames {
   /** The node's `limits.frame`, if the reply to a join has it. Otherwise its largest value. */
   max = 64 << 20;
   private readonly batches: Batches;
+  /** The last token that the page has sent, with its connection. */
+  private lastToken: { text: string; connection: unknown } | undefined;
 
   /** Replaces the encoder of the socket. It also waits for the payload of a join. */
   constructor(private readonly socket: Socket) {
@@ -39,10 +42,29 @@ export class Frames {
       this.refuse(message, code, text);
     };
     socket.encode = (message, send) => {
-      const { payload } = message;
-      if (!(payload instanceof JoinRequest)) check(message, send);
-      else void payload.complete(this.joinMax).then((complete) => check({ ...message, payload: complete }, send));
+      const { payload: join } = message;
+      if (!(join instanceof JoinRequest)) return check(message, send);
+      const connection = socket.conn;
+      void join.complete(this.joinMax).then((complete) => {
+        const { token } = join;
+        // With long polling, a join can still be dropped while it waits for its request.
+        const isKnown = token !== undefined && !this.isPolling && this.hasSent(token);
+        check({ ...message, payload: isKnown ? { ...complete, access_token: true } : complete }, (frame) => {
+          if (connection === socket.conn && join.isWanted()) this.noteToken(token);
+          send(frame);
+        });
+      });
     };
+  }
+
+  /** Whether this is the last token that the connection has carried. It applies to all rooms. */
+  hasSent(token: string): boolean {
+    return this.lastToken?.text === token && this.lastToken.connection === this.socket.conn;
+  }
+
+  /** After `undefined`, the next join has the token again. */
+  noteToken(text: string | undefined): void {
+    this.lastToken = text === undefined ? undefined : { text, connection: this.socket.conn };
   }
 
   /** Calls the function after the socket has all earlier frames. */

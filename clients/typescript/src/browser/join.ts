@@ -37,6 +37,8 @@ export class JoinRequest<Sent extends Wishes = Wishes> {
   constructor(
     private readonly tokens: Tokens,
     private readonly wishes: (user: string) => Promise<Sent>,
+    /** `false` once the channel has left or joined again. phoenix.js then drops the join. */
+    readonly isWanted: () => boolean,
   ) {}
 
   /** `bytesMax` is the limit of the join's frame. */

@@ -20,6 +20,8 @@ export interface Channel {
   onMessage: (event: string, payload: unknown, ref?: string | Details | null) => unknown;
   /** Whether an event is for this channel, and not for an earlier join. */
   isMember: (topic: string, event: string, payload: unknown, joinRef?: string | null) => boolean;
+  /** `timerCalc` returns the pause before an attempt to join again, counted from 1. */
+  readonly rejoinTimer: { timerCalc(attempt: number): number; scheduleTimeout(): void };
   join(): Push;
   /** Sends the join again. The channel must have the state `errored`. */
   rejoin(): void;
@@ -29,7 +31,7 @@ export interface Channel {
   onClose(callback: () => void): void;
 }
 
-/** An event to the node. */
+/** An event to the node. Events of the node have the same members. */
 export interface Outgoing {
   join_ref: string | null;
   ref: string | null;
@@ -55,15 +57,17 @@ export interface Socket {
   connect(): void;
   disconnect(onEnd?: () => void): void;
   /** Returns `false` without a connection. The answer comes after those to all earlier events. */
-  ping(onAnswer: () => void): boolean;
+  ping(onAnswer: () => unknown): boolean;
   isConnected(): boolean;
   connectionState(): string;
   onOpen(callback: () => void): void;
+  onMessage(callback: (message: Outgoing) => void): void;
 }
 
 export interface SocketOptions {
   params: () => object;
   sessionStorage: object;
+  heartbeatIntervalMs: number;
   reconnectWhenHidden: boolean;
   reconnectAfterMs: (attempt: number) => number;
   transport?: unknown;

@@ -6,7 +6,7 @@ const LOOK_MS = 2000;
 const SLEEP_MS = 10_000;
 
 /** Never goes back, but may stop while the device sleeps. */
-const ticks = () => platform.performance?.now() ?? Date.now();
+export const ticks = () => platform.performance?.now() ?? Date.now();
 
 /** The time of the nodes. Until a node has reported its time, it is that of the device. */
 export class Clock {
