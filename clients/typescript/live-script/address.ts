@@ -3,9 +3,21 @@ import { automatic, isJoined, on, onPhx, send } from './page.js';
 
 const queryOf = (url: string) => new URL(url, location.href).search;
 
-export function startAddress(followers: Element[]): void {
+/** The query that a follower's token has its state from. It survives a cache of pages. */
+const FIRST_QUERY = 'data-waxwing-query';
+
+export function startAddress(): void {
   /** The query that each follower has received or chosen last. */
-  const queries = new Map(followers.map((root) => [root, location.search]));
+  const queries = new Map<Element, string>();
+  const add = (root: Element) => {
+    if (queries.has(root)) return;
+    const query = root.getAttribute(FIRST_QUERY) ?? location.search;
+    root.setAttribute(FIRST_QUERY, query);
+    queries.set(root, query);
+  };
+  on('entered', (root, { follows }) => (follows || root.hasAttribute(FIRST_QUERY)) && add(root));
+  on('main', add);
+  on('left', (root) => queries.delete(root));
   const note = (root: Element, url: string | undefined) => {
     if (url !== undefined && queries.has(root)) queries.set(root, queryOf(url));
   };
@@ -23,5 +35,5 @@ export function startAddress(followers: Element[]): void {
   });
   on('joined', follow);
   // After the back button, LiveView sends the address to the main part right after this event.
-  onPhx('navigate', () => queueMicrotask(() => followers.forEach(follow)));
+  onPhx('navigate', () => queueMicrotask(() => [...queries.keys()].forEach(follow)));
 }

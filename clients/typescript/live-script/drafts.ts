@@ -83,10 +83,14 @@ function noteValues(scope: Element): void {
 }
 
 export function startDrafts(): void {
-  const first = fieldsIn(document.body);
-  first.filter(wasEdited).forEach(onEdit);
-  noteValues(document.body);
-  const unchecked = new WeakSet(first.filter(isHidden));
+  const unchecked = new WeakSet<Field>();
+  on('entered', (root) => {
+    const first = fieldsIn(root);
+    first.filter(wasEdited).forEach(onEdit);
+    noteValues(root);
+    for (const field of first.filter(isHidden)) unchecked.add(field);
+  });
+  on('left', (root) => fieldsIn(root).forEach((field) => drafts.delete(field)));
   // Chromium sends these when a patch removes the focused field. LiveView would send half a form.
   let isPatching = false;
   const mute = (it: Event) => isPatching && isField(it.target) && it.stopPropagation();

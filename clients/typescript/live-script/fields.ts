@@ -72,6 +72,19 @@ export function defaultOf(field: Field): Value {
   return shown ? [shown.value] : [];
 }
 
+/**
+ * Whether a render leaves a select as it is. Patches add the attribute `selected`, so LiveView would
+ * find a change in each render, and close the list.
+ */
+export function isSameSelect(from: HTMLSelectElement, to: HTMLSelectElement): boolean {
+  const [one, other] = [from, to].map((select) => {
+    const copy = select.cloneNode(true) as HTMLSelectElement;
+    for (const option of copy.options) option.removeAttribute('selected');
+    return copy;
+  });
+  return isSame(renderedOf(from), defaultOf(to)) && one!.isEqualNode(other!);
+}
+
 export function write(field: Field, value: Value): void {
   setValue(field, value);
   shown.set(field, valueOf(field));

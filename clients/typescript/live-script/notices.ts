@@ -62,6 +62,10 @@ export function startNotices(): void {
     swapStored(diff.e.filter(([name]) => name === FLASH).map(([, detail]) => detail));
     diff.e = diff.e.filter(([name]) => name !== FLASH);
   });
+  on('entered', () => {
+    // A cache of pages can bring a copy of earlier notices.
+    for (const it of document.querySelectorAll('#waxwing-notices')) if (it !== area) it.remove();
+  });
   swapStored([]).forEach(flash);
 }
 

@@ -33,6 +33,11 @@ export interface Payload {
 }
 
 interface Moments {
+  /** A part's element is new in the page. It `follows` the address if its HTML requests that. */
+  entered: (root: HTMLElement, facts: { follows: boolean; isRestored: boolean }) => void;
+  left: (root: HTMLElement) => void;
+  /** This part is the main one, perhaps as before. */
+  main: (root: HTMLElement) => void;
   /** LiveView has applied the HTML of a join, or any HTML. */
   joined: (root: HTMLElement) => void;
   patched: (root: HTMLElement) => void;
@@ -133,6 +138,11 @@ export function onRecovery(listener: (copy: HTMLFormElement, payload: Payload) =
       (Object.getPrototypeOf(view) as View).pushFormRecovery.call(view, copy, ...rest);
     };
   });
+}
+
+/** Sends the change of a form, as after a reconnect. */
+export function recoverForm(form: HTMLFormElement): void {
+  if (isJoined(form)) viewOf(form)?.pushFormRecovery(form, form, document, () => {});
 }
 
 /** Sends a frame that the user has not caused. */

@@ -24,6 +24,8 @@ interface Push {
 /** The same for a channel. */
 export interface PartChannel {
   readonly state: 'closed' | 'errored' | 'joined' | 'joining' | 'leaving';
+  /** The script adds this. */
+  part?: Part;
   readonly socket: { isConnected(): boolean };
   readonly rejoinTimer: { reset(): void };
   /** Pushes that are sent after the next join. */
@@ -58,6 +60,8 @@ interface Join {
   redirect?: string;
 }
 
+/** Users are promised a result or an error within 15 s, and a node answers within 14 s. */
+const ANSWER_MS = 14_700;
 /** A reply that no listener of phoenix.js receives. */
 const IGNORED: Reply = { status: 'ignored' };
 const NEEDS_TOKEN = ['token_expired', 'removed', 'revoked'];
@@ -98,9 +102,10 @@ export class Part implements TokenHolder {
   ) {
     const channel = (this.channel = open(() => this.joinPayload(join())));
     const push = channel.push.bind(channel);
-    channel.push = (event, payload, timeout) => {
+    channel.part = this;
+    channel.push = (event, payload) => {
       if (this.root) emit('push', this.root, payload);
-      return this.observe(push(event, payload, timeout));
+      return this.observe(push(event, payload, ANSWER_MS));
     };
     channel.onMessage = (event, payload, ref) => {
       if (channel.state === 'leaving' || channel.state === 'closed') return payload;
@@ -171,6 +176,8 @@ export class Part implements TokenHolder {
   private onReply(reply: Reply, ref?: string): Reply {
     const { status, response = {} } = reply;
     if (this.channel.state === 'joining' && ref === this.channel.joinRef()) {
+      // LiveView would throw, because the part's element has just left the page.
+      if (!this.root) return IGNORED;
       if (status === 'ok') return this.onJoined(reply);
       // LiveView loads the address, so that its view checks the user.
       return response.redirect || this.isLink ? reply : this.onRefused(response);

@@ -1,4 +1,4 @@
-// Gets new tokens for all parts with one request: it loads the page's first address again, with
+// Gets new tokens for all parts from one address with one request: it loads that address again, with
 // cookies. So the view that has rendered the parts decides whether the user keeps them.
 //
 // Invariant: the page reloads only after the backend has answered, so it never becomes the
@@ -8,6 +8,7 @@ import { pageStorage } from '../src/browser/storage.js';
 import { hasEdits } from './drafts.js';
 import { setGone } from './notices.js';
 import { report } from './report.js';
+import { SOURCE, sourceOf, type Source } from './sources.js';
 
 export interface TokenHolder {
   readonly id: string;
@@ -34,11 +35,27 @@ const TRY_LATER = [408, 425, 429];
 /** Attributes of a part's element that expire, as its token does. */
 const RENEWED = ['data-waxwing-uploads', 'data-waxwing-csrf'];
 
+const renewals = new Map<string, Renewal>();
+let stayUntil: number | undefined;
+
+/** The renewal of the address that has rendered this part. */
+export function renewalOf(root: Element): Renewal {
+  if (stayUntil === undefined) {
+    stayUntil = pageStorage()?.getItem(RELOADED) ? performance.now() + STAY_MS : 0;
+    pageStorage()?.setItem(RELOADED, '');
+    document.addEventListener('visibilitychange', () => {
+      if (document.visibilityState === 'visible') renewals.forEach((renewal) => renewal.wake());
+    });
+  }
+  const source = sourceOf(root) ?? { address: location.href, isGuess: true };
+  const key = JSON.stringify(source);
+  if (!renewals.has(key)) renewals.set(key, new Renewal(source));
+  return renewals.get(key)!;
+}
+
 /** Times are those of `performance.now()`, so the device's clock does not matter. */
 export class Renewal {
-  private readonly address = location.href;
   private readonly parts = new Set<TokenHolder>();
-  private readonly stayUntil = pageStorage()?.getItem(RELOADED) ? performance.now() + STAY_MS : 0;
   private timer: number | undefined;
   private dueAt = Infinity;
   /** `dueAt` by `Date.now()`, which also runs while the device sleeps. */
@@ -49,14 +66,13 @@ export class Renewal {
   private isBusy = false;
   private isFailing = false;
 
-  constructor() {
-    pageStorage()?.setItem(RELOADED, '');
-    document.addEventListener('visibilitychange', () => {
-      if (document.visibilityState !== 'visible') return;
-      const left = this.dueDate - Date.now();
-      if (left <= 0 || [...this.parts].some((part) => !part.isLive)) this.soon();
-      else this.renewAt(performance.now() + left);
-    });
+  constructor(private readonly source: Source) {}
+
+  /** The user has returned to the page. */
+  wake(): void {
+    const left = this.dueDate - Date.now();
+    if (left <= 0 || [...this.parts].some((part) => !part.isLive)) this.soon();
+    else this.renewAt(performance.now() + left);
   }
 
   add(part: TokenHolder): void {
@@ -65,7 +81,9 @@ export class Renewal {
   }
 
   remove(part: TokenHolder): void {
-    this.parts.delete(part);
+    if (!this.parts.delete(part) || this.parts.size > 0) return;
+    clearTimeout(this.timer);
+    renewals.delete(JSON.stringify(this.source));
   }
 
   /** Renews the tokens when the pause after the last request has ended. */
@@ -100,7 +118,7 @@ export class Renewal {
     this.isBusy = true;
     const page = await this.load().catch((error: Error) => {
       if (this.isFailing) return;
-      report(`no new tokens from ${this.address}, still trying: ${error.message}`);
+      report(`no new tokens from ${this.source.address}, still trying: ${error.message}`);
     });
     this.isBusy = false;
     this.isFailing = !page;
@@ -112,6 +130,11 @@ export class Renewal {
       const fresh = page.getElementById(part.id);
       const token = fresh?.dataset.phxSession;
       if (token && claimsOf(token).sub !== claimsOf(part.token).sub) return this.reload(part);
+      if (!token && this.source.isGuess && part.isLive) {
+        const hint = `set ${SOURCE} on an element around it to the address that renders it`;
+        report(`${this.source.address} lacks ${part.id}, so the page reloads when its token expires; ${hint}`);
+        continue;
+      }
       setGone(part, !token);
       if (!token || part.isStateRefused) {
         gone.push(part);
@@ -127,13 +150,14 @@ export class Renewal {
     }
     // The reload waits for a later renewal while the user can still save an edit.
     const isInUse = (it: TokenHolder) => !gone.includes(it) && it.root && hasEdits(it.root);
-    if (gone[0] && ![...this.parts].some(isInUse)) this.reload(gone[0]);
+    const all = [...renewals.values()].flatMap(({ parts }) => [...parts]);
+    if (gone[0] && !all.some(isInUse)) this.reload(gone[0]);
   }
 
   /** A redirect, as to a login, gives an empty page. */
   private async load(): Promise<Document> {
-    const response = await fetch(this.address, {
-      headers: { accept: 'text/html' },
+    const response = await fetch(this.source.address, {
+      headers: { accept: 'text/html', ...this.source.headers },
       redirect: 'manual',
       cache: 'no-store',
       signal: AbortSignal.timeout(REQUEST_MS),
@@ -144,7 +168,7 @@ export class Renewal {
   }
 
   private reload(part: TokenHolder): void {
-    if (performance.now() < this.stayUntil) return this.renewAt(this.stayUntil);
+    if (stayUntil && performance.now() < stayUntil) return this.renewAt(stayUntil);
     pageStorage()?.setItem(RELOADED, 'true');
     console.info(`waxwing: the page reloads, because its user no longer gets ${part.id}`);
     // Otherwise the browser would repeat a POST that has led to this page.

@@ -26,6 +26,8 @@ const CHANGES = [
     1,
     'if (liveSocket.holds(fromEl, toEl, this.undoRef !== null)) return false; $&',
   ],
+  // A patch blurs a select that LiveView takes for changed.
+  [/(?<=toEl\.value = fromEl\.value;\s+return )!fromEl\.isEqualNode\(toEl\)/g, 1, '$& && !this.liveSocket.isSameSelect(fromEl, toEl)'],
 ];
 
 /** Applies these changes, and exports the class that patches elements. */

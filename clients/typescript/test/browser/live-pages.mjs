@@ -25,6 +25,7 @@ export const noDjango =
 
 const applicationAt = (url, history) => `[[app]]
 name = "shop"
+namespaces = ["default", "tenant-*"]
 origins = ["${url}"]
 handler = "${url}/waxwing"
 
