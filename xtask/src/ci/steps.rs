@@ -147,6 +147,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(LANES)
         .node_client(NodeClient::Read),
+    step("dashboard", "300 sources on a slow line behind haproxy", dashboard)
+        .if_changed(&[SERVER, CLIENTS])
+        .needs(TOOLS)
+        .lanes(LANES)
+        .node_client(NodeClient::Read),
     step("typescript", "the client for Node.js and browsers", typescript)
         .needs(TOOLS)
         .lanes(1)
@@ -645,6 +650,10 @@ fn packages() -> Result<()> {
         fs::remove_dir_all(&folder)?;
     }
     script("scripts/packages/install-test.sh --binary").arg(node()).arg(folder).run()
+}
+
+fn dashboard() -> Result<()> {
+    script("node clients/typescript/test/browser/dashboard.mjs").run()
 }
 
 fn typescript() -> Result<()> {
