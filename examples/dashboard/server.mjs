@@ -2,7 +2,7 @@
 // pump, and `/live` with one live part.
 import express from 'express';
 import { html, http, live, liveHandler, liveScript } from 'waxwing-client';
-import { PUMPS, tile } from './public/tile.js';
+import { PUMPS, tile } from './public/tile.mjs';
 import { simulate } from './simulate.mjs';
 
 const waxwing = http(); // reads WAXWING_APP from the environment, or from .env

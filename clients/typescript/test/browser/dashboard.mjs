@@ -129,6 +129,8 @@ try {
   start(command, { XDG_CONFIG_HOME: folder, XDG_DATA_HOME: folder });
   cpSync(join(REPOSITORY, 'examples/dashboard'), folder, { recursive: true });
   linkPackages(folder);
+  // As `npm init -y` writes it.
+  writeFileSync(join(folder, 'package.json'), '{"type": "commonjs"}');
   start([process.execPath, 'server.mjs'], { PORT: port, WAXWING_APP: cluster.variable.trim() });
   await until('the backend and the proxy answer', () => fetch(`${url}/waxwing.js`).then(({ ok }) => ok, () => false), 60);
   const browser = await launch();
