@@ -10,6 +10,8 @@ const UNTYPED = 'button:not([type]):is([data-waxwing-open], [data-waxwing-close]
 
 /** The last rendered `open`. It is unknown before the first join. */
 const rendered = new WeakMap<Element, boolean>();
+/** The dialogs that this script has opened. */
+const modals = new WeakSet<Element>();
 
 const isOpenable = (it: unknown): it is Openable =>
   it instanceof HTMLDialogElement || it instanceof HTMLDetailsElement;
@@ -28,6 +30,10 @@ export function startDialogs(): void {
   });
   on('patching', (container, atEnd) => atEnd(save(container)));
   onPhx<{ id: string }>('waxwing:close', ({ id }) => setOpenById(id, false));
+  // The copy in a cache of pages would be open, but not modal.
+  for (const name of ['turbo:before-cache', 'htmx:beforeHistorySave']) {
+    addEventListener(name, () => document.querySelectorAll('dialog').forEach((it) => modals.has(it) && it.close()));
+  }
   // Enter in a field clicks the first submit button, which must not be "Cancel".
   addEventListener('keydown', ({ key }) => {
     if (key !== 'Enter') return;
@@ -77,5 +83,8 @@ function setOpenById(id: string, isOpen: boolean): void {
 function setOpen(element: Openable, isOpen: boolean): void {
   if (element instanceof HTMLDetailsElement) element.open = isOpen;
   else if (!isOpen) element.close();
-  else if (!element.open) element.showModal();
+  else if (!element.open) {
+    element.showModal();
+    modals.add(element);
+  }
 }

@@ -99,6 +99,8 @@ function swapStored(flashes: object[]): Flash[] {
 
 function showOffline(): void {
   if (offline?.isConnected || !isWanted()) return;
+  // The earlier notice may have left the page with its body.
+  remove(offline);
   offline = show(text('offline', 'Connection lost. Reconnecting…'), 'offline');
 }
 

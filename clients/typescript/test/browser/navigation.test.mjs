@@ -105,6 +105,31 @@ describe('parts that come and go', { skip: skip || noLibraries }, () => {
     assertStayed(page);
   });
 
+  test('page has one notice while it navigates offline', async (context) => {
+    const page = await site.open(context, { library: 'turbo', path: '/first' });
+    context.after(() => site.direct(site.cluster.web[0]));
+    const notices = page.tab.locator('.waxwing-notice');
+    site.direct(await unusedAddress());
+    site.balancer.cut();
+    await notices.waitFor();
+    await visit(page, '/list');
+    await notices.first().waitFor();
+    assert.equal(await notices.count(), 1);
+    site.direct(site.cluster.web[0]);
+    await notices.waitFor({ state: 'detached' });
+  });
+
+  test('dialog is closed when its page returns', async (context) => {
+    const page = await site.open(context, { library: 'turbo', path: '/first' });
+    await visit(page, '/list');
+    await page.tab.click('#open');
+    await page.tab.goBack();
+    await page.shows('#first', '0');
+    await page.tab.goForward();
+    await page.shows('#page', '1');
+    assert.equal(await page.tab.locator('dialog[open]').count(), 0);
+  });
+
   test('page without parts ends its connection', async (context) => {
     const page = await site.open(context, { library: 'turbo', path: '/first' });
     await visit(page, '/');
