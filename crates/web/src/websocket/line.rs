@@ -42,6 +42,8 @@ pub(super) struct Line {
     /// The pings without an answer, the oldest first.
     pings: VecDeque<Ping>,
     last_ping: Option<Ping>,
+    /// `sent` when a fast line needs its next ping.
+    ping_due: u64,
     /// The shortest one so far. It rises if the smallest window is late, too.
     round_trip: Option<Duration>,
     /// Present while the line is slow.
@@ -83,6 +85,10 @@ impl Line {
         let is_first = self.last_ping.is_none() && self.sent + bytes as u64 >= PING_BYTES;
         let ping = is_first.then(|| self.new_ping(now));
         self.sent += bytes as u64;
+        if is_first {
+            // Many pages receive little after their first HTML, and need no second ping.
+            self.ping_due = self.sent + PING_BYTES;
+        }
         ping
     }
 
@@ -91,7 +97,7 @@ impl Line {
         let last = self.last_ping.as_ref().filter(|_| self.pings.len() < PINGS_MAX)?;
         let is_due = match &self.window {
             Some(window) => self.sent - last.sent >= window.bytes / 4,
-            None => self.sent - last.sent >= PING_BYTES && now.since(last.at) >= PING_PAUSE,
+            None => self.sent >= self.ping_due && now.since(last.at) >= PING_PAUSE,
         };
         is_due.then(|| self.new_ping(now))
     }
@@ -99,7 +105,7 @@ impl Line {
     fn new_ping(&mut self, at: Time) -> Bytes {
         let ping = Ping { sent: self.sent, unanswered: self.sent - self.received, at };
         self.pings.push_back(ping);
-        self.last_ping = Some(ping);
+        (self.last_ping, self.ping_due) = (Some(ping), self.sent + PING_BYTES);
         let mut frame = Vec::new();
         put_frame(&mut frame, WebFrame::Ping, &ping.sent.to_be_bytes());
         frame.into()

@@ -103,6 +103,14 @@ fn slow_line_stays_busy_without_backlog() {
 }
 
 #[test]
+fn quiet_page_costs_one_ping() {
+    let mut model = Model::new(10_000_000, 50);
+    model.send(100_000);
+    model.run(60, 100, 0);
+    assert_eq!(model.line.last_ping.map(|ping| ping.sent), Some(0));
+}
+
+#[test]
 fn longer_way_gets_a_larger_window() {
     let mut model = Model::new(10_000_000, 50);
     model.run(5, 100_000, 0);
