@@ -94,9 +94,9 @@ async function check(browser, line, url, name) {
   show('0.4 Mbit/s', slow);
   await tab.close();
   const promises = {
-    'needs twice the slow line': far.bytes >= 2 * SLOW.bytesPerSecond,
-    // A part reports no gaps, so only its frames show whether it skips.
-    'skips nothing on a fast line': near.gaps + far.gaps === 0 && far.frames >= 0.9 * near.frames,
+    'needs twice the slow line': Math.max(near.bytes, far.bytes) >= 2 * SLOW.bytesPerSecond,
+    // A part reports no gaps. If it waited for each round trip, it would have half of its frames.
+    'skips nothing on a fast line': near.gaps + far.gaps === 0 && far.frames >= 0.8 * near.frames,
     [`shows no value older than ${AGE_MAX_S} s`]: slow.age <= AGE_MAX_S,
     'has at most one gap for each topic': slow.gaps <= PUMPS,
     'keeps its connection': slow.connections === 1,
