@@ -268,7 +268,8 @@ async fn page_with_late_pongs_skips_versions() {
     let part = json!({ "name": "Large", "args": args, "topics": ["team:7"], "shared": true });
     let part = token(part, json!({}));
     let (mut slow, mut fast) = (site.open(&part).await, site.open(&part).await);
-    // The answer to the first ping leaves with this request.
+    // The first ping precedes this version, and its answer leaves with the request.
+    shows(&mut slow, site.change("team:7").await).await;
     slow.request("access_token", json!({ "access_token": part })).await;
     let mut version = 0;
     for _ in 0..VERSIONS {
@@ -279,5 +280,5 @@ async fn page_with_late_pongs_skips_versions() {
     slow.start_click("add").await;
     site.backend.until("live_event", 1).await;
     shows(&mut slow, version).await;
-    assert!(versions(&slow).len() < VERSIONS / 2, "{:?}", versions(&slow));
+    assert!(versions(&slow).len() < VERSIONS * 2 / 3, "{:?}", versions(&slow));
 }

@@ -20,6 +20,8 @@ use waxwing_pubsub::web::{WebFrame, put_frame};
 /// A fast line gets a ping after this many bytes, and at most one in this time.
 const PING_BYTES: u64 = 16 << 10;
 const PING_PAUSE: Duration = Duration::from_millis(200);
+/// A smaller first write gets no ping, because many pages receive little after their first HTML.
+const FIRST_BYTES: u64 = 64 << 10;
 /// Limit for pings without an answer.
 const PINGS_MAX: usize = 64;
 /// How long bytes may wait in the buffers on their way.
@@ -82,14 +84,27 @@ impl Line {
     /// Counts bytes for the client. Returns a ping that must precede them: the first answer must not
     /// wait behind a large write.
     pub(super) fn count(&mut self, bytes: usize, now: Time) -> Option<Bytes> {
-        let is_first = self.last_ping.is_none() && self.sent + bytes as u64 >= PING_BYTES;
-        let ping = is_first.then(|| self.new_ping(now));
-        self.sent += bytes as u64;
-        if is_first {
-            // Many pages receive little after their first HTML, and need no second ping.
-            self.ping_due = self.sent + PING_BYTES;
+        let (is_first_write, end) = (self.sent == 0, self.sent + bytes as u64);
+        let due = if is_first_write { FIRST_BYTES } else { self.ping_due };
+        let ping = (self.last_ping.is_none() && end >= due).then(|| self.new_ping(now));
+        if is_first_write || ping.is_some() {
+            self.ping_due = end + PING_BYTES;
         }
+        self.sent = end;
         ping
+    }
+
+    /// How many bytes can follow before anything is to do. They count as sent until `end_quiet`.
+    pub(super) fn begin_quiet(&mut self) -> u16 {
+        let is_quiet = self.window.is_none() && self.pings.is_empty();
+        let bytes = if is_quiet { self.ping_due.saturating_sub(self.sent) } else { 0 };
+        let bytes = u16::try_from(bytes).unwrap_or(u16::MAX);
+        self.sent += u64::from(bytes);
+        bytes
+    }
+
+    pub(super) fn end_quiet(&mut self, unused: u16) {
+        self.sent -= u64::from(unused);
     }
 
     /// Returns a ping for the bytes so far, if one is due.
@@ -116,7 +131,8 @@ impl Line {
         let found = self.pings.iter().position(|ping| ping.sent.to_be_bytes() == payload);
         let Some(ping) = found.and_then(|at| self.pings.drain(..=at).next_back()) else { return };
         let took = now.since(ping.at);
-        let mut round_trip = took.min(self.round_trip.unwrap_or(ROUND_TRIP_MAX));
+        // The first ping may have waited behind other bytes.
+        let mut round_trip = took.min(self.round_trip.unwrap_or(ROUND_TRIP_MAX / 2));
         let is_smallest = self.window.as_ref().is_some_and(|window| window.bytes == WINDOW_MIN);
         if is_smallest && took > round_trip + QUEUE_TIME {
             // The way has become longer, as after a change of the network.

@@ -30,6 +30,8 @@ pub(super) struct ClientSocket {
     pub(super) io: Io,
     pub(super) output: Output,
     pub(super) pacer: Option<Box<Pacer>>,
+    /// See `Pacer::update`. So most writes don't load the pacer from memory.
+    quiet_bytes: u16,
     /// Number of writes in a row that had replies and no messages.
     reply_writes: u8,
 }
@@ -45,7 +47,7 @@ pub(super) enum Stop {
 
 impl ClientSocket {
     pub(super) fn new(io: Io) -> Self {
-        Self { io, output: Output::default(), pacer: None, reply_writes: 0 }
+        Self { io, output: Output::default(), pacer: None, quiet_bytes: 0, reply_writes: 0 }
     }
 
     /// Whether the client has lately received nothing but replies.
@@ -73,9 +75,7 @@ impl ClientSocket {
                         session.note_progress();
                     }
                     self.ping();
-                    if let Some(pacer) = &mut self.pacer {
-                        pacer.update(cx, session.mailbox(), false);
-                    }
+                    self.pace(cx, session, false);
                     return session.poll_ended(cx).map(Stop::SessionEnded);
                 }
             }
@@ -89,9 +89,7 @@ impl ClientSocket {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            if let Some(pacer) = &mut self.pacer {
-                pacer.update(cx, session.mailbox(), true);
-            }
+            self.pace(cx, session, true);
             let mut entries: SmallVec<[MailboxEntry; 64]> = SmallVec::new();
             let mut take = |entry| entries.push(entry);
             match session.poll_entries(cx, WRITE_BYTES_MAX, &mut take) {
@@ -124,18 +122,31 @@ impl ClientSocket {
     /// Returns the number of bytes that the socket has accepted.
     #[inline]
     fn send(&mut self, runs: &[&Bytes]) -> usize {
-        if let Some(ping) = self.pacer.as_mut().and_then(|pacer| pacer.count(runs)) {
-            self.output.push(ping);
+        if let Some(pacer) = &mut self.pacer {
+            let bytes: usize = runs.iter().map(|run| run.len()).sum();
+            if bytes < self.quiet_bytes.into() {
+                self.quiet_bytes -= bytes as u16;
+            } else if let Some(ping) = pacer.count(bytes, std::mem::take(&mut self.quiet_bytes)) {
+                self.output.push(ping);
+            }
         }
         let written = self.output.send(&self.io, runs);
         self.ping();
         written
     }
 
+    #[inline]
+    fn pace(&mut self, cx: &mut Context<'_>, session: &EventReceiver, can_write: bool) {
+        if let Some(pacer) = self.pacer.as_mut().filter(|_| self.quiet_bytes == 0) {
+            self.quiet_bytes = pacer.update(cx, session.mailbox(), can_write);
+        }
+    }
+
     /// Adds a numbered ping to the output if one is due. Returns whether it has.
     #[inline]
     fn ping(&mut self) -> bool {
-        self.pacer.as_mut().and_then(|it| it.ping()).map(|ping| self.output.push(ping)).is_some()
+        let pacer = self.pacer.as_mut().filter(|_| self.quiet_bytes == 0);
+        pacer.and_then(|it| it.ping()).map(|ping| self.output.push(ping)).is_some()
     }
 
     /// Writes the last frames, and closes the socket. A client that does not read them loses them.

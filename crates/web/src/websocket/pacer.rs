@@ -25,9 +25,10 @@ impl Pacer {
         Self { line: Line::default(), clock, timer: None }
     }
 
-    /// See `Line::count`.
-    pub(super) fn count(&mut self, runs: &[&Bytes]) -> Option<Bytes> {
-        self.line.count(runs.iter().map(|run| run.len()).sum(), self.clock.now())
+    /// See `Line::count`. `unused` is the rest of the last result of `update`.
+    pub(super) fn count(&mut self, bytes: usize, unused: u16) -> Option<Bytes> {
+        self.line.end_quiet(unused);
+        self.line.count(bytes, self.clock.now())
     }
 
     pub(super) fn note_pong(&mut self, payload: &[u8]) {
@@ -39,8 +40,14 @@ impl Pacer {
         self.line.ping(self.clock.now())
     }
 
-    /// Call this before taking entries, and when the socket accepts no more.
-    pub(super) fn update(&mut self, cx: &mut Context<'_>, mailbox: &Mailbox, can_write: bool) {
+    /// Call this before taking entries, and when the socket accepts no more. Returns how many bytes
+    /// the connection can write without any call.
+    pub(super) fn update(
+        &mut self,
+        cx: &mut Context<'_>,
+        mailbox: &Mailbox,
+        can_write: bool,
+    ) -> u16 {
         let now = self.clock.now();
         let is_idle = self.line.slow(can_write, now).is_some_and(|line| mailbox.pace(line, now));
         if is_idle && self.line.recover(now) {
@@ -48,7 +55,7 @@ impl Pacer {
         }
         let Some(wait) = self.line.next_change(now) else {
             self.timer = None;
-            return;
+            return self.line.begin_quiet();
         };
         let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep(wait)));
         // Without budget, Tokio would not start the timer.
@@ -56,5 +63,6 @@ impl Pacer {
             self.timer = None;
             cx.waker().wake_by_ref();
         }
+        0
     }
 }

@@ -103,11 +103,14 @@ fn slow_line_stays_busy_without_backlog() {
 }
 
 #[test]
-fn quiet_page_costs_one_ping() {
-    let mut model = Model::new(10_000_000, 50);
-    model.send(100_000);
-    model.run(60, 100, 0);
-    assert_eq!(model.line.last_ping.map(|ping| ping.sent), Some(0));
+fn quiet_page_costs_one_ping_at_most() {
+    for (html_bytes, expected) in [(100_000, Some(0)), (50_000, None)] {
+        let mut model = Model::new(10_000_000, 50);
+        model.send(html_bytes);
+        model.run(60, 100, 0);
+        assert_eq!(model.line.last_ping.map(|ping| ping.sent), expected);
+        assert_eq!(u64::from(model.line.begin_quiet()), PING_BYTES - 6_000);
+    }
 }
 
 #[test]
