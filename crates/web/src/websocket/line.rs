@@ -21,7 +21,7 @@ use waxwing_pubsub::web::{WebFrame, put_frame};
 const PING_BYTES: u64 = 16 << 10;
 const PING_PAUSE: Duration = Duration::from_millis(200);
 /// A smaller first write gets no ping, because many pages receive little after their first HTML.
-const FIRST_BYTES: u64 = 64 << 10;
+const FIRST_BYTES: u64 = 32 << 10;
 /// Limit for pings without an answer.
 const PINGS_MAX: usize = 64;
 /// How long bytes may wait in the buffers on their way.

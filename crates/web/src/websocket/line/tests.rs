@@ -104,7 +104,7 @@ fn slow_line_stays_busy_without_backlog() {
 
 #[test]
 fn quiet_page_costs_one_ping_at_most() {
-    for (html_bytes, expected) in [(100_000, Some(0)), (50_000, None)] {
+    for (html_bytes, expected) in [(100_000, Some(0)), (20_000, None)] {
         let mut model = Model::new(10_000_000, 50);
         model.send(html_bytes);
         model.run(60, 100, 0);
