@@ -327,7 +327,12 @@ fn settings_and_certificates_of_release_are_unchanged() {
         let current: BTreeMap<_, _> =
             settings.as_array().unwrap().iter().map(|row| (row["key"].to_string(), row)).collect();
         for recorded in copy.facts["settings"].as_array().unwrap() {
-            check(current[&recorded["key"].to_string()], recorded, "settings");
+            let mut expected = recorded.clone();
+            // The changelog of 0.6.0 raises this default.
+            if expected["key"] == "limits.web_channels" && expected["from"] == "default" {
+                expected["value"] = 1_000.into();
+            }
+            check(current[&recorded["key"].to_string()], &expected, "settings");
         }
         let certificates = copy.command(&["certs", "show", "ca.pem", "a.pem", "backend.pem"]);
         let mut recorded = copy.facts["certificates"].clone();
