@@ -280,5 +280,5 @@ async fn page_with_late_pongs_skips_versions() {
     slow.start_click("add").await;
     site.backend.until("live_event", 1).await;
     shows(&mut slow, version).await;
-    assert!(versions(&slow).len() < VERSIONS * 2 / 3, "{:?}", versions(&slow));
+    assert!(versions(&slow).len() < VERSIONS / 2, "{:?}", versions(&slow));
 }
