@@ -12,7 +12,7 @@ import random
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from itertools import pairwise
 from pathlib import Path
@@ -31,6 +31,9 @@ from psycopg.types.json import Json
 OUTAGE_SECONDS, STILL_SECONDS_MAX = 60, 5
 #: A long job outlasts its ticket, and ends within the workers' timeout.
 TICKET_SECONDS, LONG_SECONDS = 6, 8
+#: A job that blocks Node.js also holds the mails that have started in its process. With a longer
+#: backlog, which gathers while children start, these could take all 8 places of their queue.
+UNSTARTED_MAILS_MAX = 2
 FLAGS = "--processes=2 --concurrency=16 --timeout=14 --grace=2 --memory-max=200"
 COMMANDS = {
     "python": [sys.executable, "-m", "waxwing_client.worker", rough.__name__, *FLAGS.split()],
@@ -57,6 +60,7 @@ class Trial:
         self.calls = folder / "calls.jsonl"
         self.calls.touch()
         self.kinds: dict[int, str] = {}
+        self.mails: dict[str, set[str]] = {language: set() for language in COMMANDS}
         self.workers: list[Popen[bytes]] = []
         variables = ENVIRONMENT | {"CALLS": str(self.calls), "WAXWING_KEY": self.node.key}
         variables["WAXWING_URL"] = f"http://{self.node.http}"
@@ -76,19 +80,26 @@ class Trial:
     def sql(self, statement: str, *values: object) -> list[Row]:
         return self.db.execute(statement, values).fetchall()
 
-    def enqueue(self, kind: str) -> set[int]:
+    def enqueue(self, kind: str, languages: Iterable[str] = COMMANDS) -> set[int]:
         """Enqueues a job for each language."""
-        queues = [f"{language}-{QUEUES[kind]}" for language in COMMANDS]
+        queues = [f"{language}-{QUEUES[kind]}" for language in languages]
         statement = "SELECT waxwing.enqueue(queue, %s, %s) AS id FROM unnest(%s::text[]) queue"
         rows = self.sql(statement, kind, Json({"seconds": LONG_SECONDS}), queues)
         self.kinds |= {row["id"]: kind for row in rows}
         return {row["id"] for row in rows}
 
+    def mail(self) -> None:
+        """Enqueues a mail for each language that has no backlog."""
+        started = {call["id"] for call in read_lines(self.calls)}
+        for language, mails in self.mails.items():
+            if len(mails - started) < UNSTARTED_MAILS_MAX:
+                mails |= {f"job_{id}" for id in self.enqueue("mail", [language])}
+
     def mail_until(self, what: str, condition: Callable[[], bool]) -> None:
         def step() -> bool:
             if any(worker.poll() is not None for worker in self.workers):
                 raise Failed("a supervisor has ended")
-            self.enqueue("mail")
+            self.mail()
             return condition()
 
         wait_until(what, PATIENCE, step, pause=0.25)
@@ -159,8 +170,6 @@ def check(program: Path, folder: Path, seed: int, minutes: float, ports: int) ->
     with ExitStack() as stack:
         trial, dice = Trial(stack, program, folder, ports), random.Random(seed)
         trial.start("mail")
-        # Mails gather while the workers start. If all ran beside the job that blocks its process,
-        # they would hold every place of their queue.
         trial.finish()
         began = time.time()
         # A deadly neighbour would excuse a second run.
