@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 )
@@ -89,4 +90,11 @@ func TestClientWithoutRequestsSendsFrames(t *testing.T) {
 	client.mu.Unlock()
 	c.until("the client sends a frame", func() bool { return counter.frames.Load() > 0 })
 	c.publish(client, "a", "the node has accepted the frame")
+}
+
+func TestCallsHave20SecondsByDefault(t *testing.T) {
+	options := Options{Nodes: []string{"127.0.0.1:1"}}
+	if err := options.complete(); err != nil || options.Timeout != 20*time.Second {
+		t.Fatal(options.Timeout, err)
+	}
 }

@@ -18,7 +18,7 @@ import (
 
 const (
 	fenceMax        = 1500 * time.Millisecond
-	sendingFenceMax = 20 * time.Second // if messages are on their way; a drain takes 30 s
+	sendingFenceMax = 30 * time.Second // if messages are on their way; a drain's default grace
 	overlapMax      = 9 * time.Second  // The old node sends for 10 s after the new welcome.
 )
 

@@ -114,6 +114,24 @@ def test_outage_delays_only_the_first_publish(paused_time: PausedTime) -> None:
         assert paused_time.now < 5
 
 
+def test_repeats_return_after_10_seconds_or_an_answer(paused_time: PausedTime) -> None:
+    def seconds_of_failure() -> float:
+        start = paused_time.now
+        with pytest.raises(NoNodeError):
+            client.publish("room:1", "")
+        return paused_time.now - start
+
+    with server(*(answers := [HAPROXY] * 60), response(200, '{"id":"1"}'), HAPROXY) as (node, seen):
+        client = Http(node)
+        for pause, seconds in (0, 2), (9.9, 0), (0.2, 2), (0, 0):
+            paused_time.sleep(pause)
+            assert seconds_of_failure() == pytest.approx(seconds)
+        while len(seen) < len(answers):
+            assert seconds_of_failure() == 0
+        client.publish("room:1", "")
+        assert seconds_of_failure() == pytest.approx(2)
+
+
 def test_missing_nodes_are_reported_with_reasons() -> None:
     nodes = [f"http://127.0.0.1:{free_port()}" for _ in range(2)]
     with pytest.raises(NoNodeError) as error:

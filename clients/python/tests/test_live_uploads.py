@@ -25,7 +25,6 @@ from django.http import HttpRequest, HttpResponse
 from django.test import Client, override_settings
 from test_accounts import ann as ann
 from test_live import show
-from test_recipes import blocks
 
 from waxwing_client.django import (
     FormData,
@@ -258,10 +257,33 @@ def test_wrong_setup_names_its_mistake() -> None:
         LivePage(Expense)
 
 
+class ContactForm(forms.Form):
+    text = forms.CharField(min_length=10)
+    picture = forms.FileField()
+
+
+class Contact(Live, uploads={"picture": Upload(max_size=2_000_000, types=["image/*"])}):
+    template = "signup.html"
+    errors: FormErrors = FormErrors()
+
+    def form(self) -> Any:
+        return self.errors.show(ContactForm())
+
+    @event
+    def check(self, form: FormData) -> None:
+        self.errors.check(form, ContactForm)
+
+    @event
+    def send(self, form: FormData) -> None:
+        if valid := self.errors.check(form, ContactForm):
+            picture = valid.cleaned_data["picture"]
+            message = mail.EmailMessage(to=["help@example.com"])
+            message.attach(picture.name, picture.read(), picture.content_type)
+            message.send()
+
+
 @override_settings(EMAIL_BACKEND="django.core.mail.backends.locmem.EmailBackend")
-def test_recipe_sends_the_picture() -> None:
-    [code] = (it for it in blocks("recipes/django.md", "python") if "class Contact(" in it)
-    exec(code.replace("chat/contact.html", "signup.html"), {"__name__": __name__})
+def test_valid_form_has_its_picture() -> None:
     page = LivePage("Contact")
     assert "errors=text " in page.change("check", {"text": "Help"})
     picture = SimpleUploadedFile("a.png", PNG, "image/png")

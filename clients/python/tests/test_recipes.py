@@ -102,6 +102,26 @@ def test_programs_of_the_manual_publish(project: Path) -> None:
             program.kill()
 
 
+# The recipe has the routes for a form with a file, and links to the form.
+CONTACT = """
+from django import forms
+from waxwing_client.django import FormErrors, Live, Upload, event
+
+class ContactForm(forms.Form):
+    text = forms.CharField(min_length=10)
+    picture = forms.FileField()
+
+class Contact(Live, uploads={"picture": Upload()}):
+    errors: FormErrors = FormErrors()
+
+    def render(self):
+        return str(self.errors.show(ContactForm()))
+
+    @event
+    def check(self, form):
+        self.errors.check(form, ContactForm)
+"""
+
 LIVE_TESTS = """
 from django.test import TransactionTestCase
 from waxwing_client.django import use
@@ -111,7 +131,7 @@ from waxwing_client.testing import Fake
 class LiveTest(TransactionTestCase):
     def test_form_shows_errors(self):
         with use(Fake()):
-            page = LivePage.of(self.client.get("/contact"))
+            page = LivePage("Contact")
             self.assertIn("at least 10", page.change("check", {"text": "Help"}))
 
     def test_reload_keeps_progress(self):
@@ -125,16 +145,16 @@ class LiveTest(TransactionTestCase):
 
 def test_django_recipe_shows_form_and_progress(project: Path) -> None:
     settings, views, urls, *others = blocks("recipes/django.md", "python")
-    contact, contact_urls, job, export, export_urls = others[-6:-1]
-    names = ("room", "contact", "contact_page", "export", "export_page")
+    live_urls, job, export, export_urls = others[-5:-1]
+    names = ("room", "export", "export_page")
     templates = zip(names, blocks("recipes/django.md", "html"), strict=True)
     files = {
         "chat/views.py": views,
         "chat/jobs.py": job,
-        "chat/live.py": contact + export,
+        "chat/live.py": CONTACT + export,
         "chat/tests.py": LIVE_TESTS,
         "site_/settings.py": settings,
-        "site_/urls.py": urls + contact_urls + export_urls,
+        "site_/urls.py": urls + live_urls + export_urls,
     }
     check_django_project(
         project, files | {f"chat/templates/chat/{name}.html": text for name, text in templates}

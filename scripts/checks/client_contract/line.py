@@ -21,6 +21,8 @@ class Line:
         self.last_answers = b""
         #: The bytes that frozen connections have not passed.
         self.swallowed = {"up": bytearray(), "down": bytearray()}
+        #: How many new connections the line has ended at once.
+        self.refused = 0
         self._is_cut = False
         self._listeners: list[socket.socket] = []
         self._sockets: list[socket.socket] = []
@@ -88,6 +90,7 @@ class Line:
                 node = socket.socket()
                 with self._lock:
                     if self._is_cut or node.connect_ex(target):
+                        self.refused += 1
                         client.close()
                         node.close()
                         continue

@@ -21,6 +21,8 @@ SCENARIOS: list[tuple[Scenario, bool]] = []
 #: A leaving member causes a possible gap if a peer misses this limit. The default of 1 s is too
 #: short on a busy machine.
 LONG_CONFIRM = "--limits-confirm=1m"
+#: Seconds by which a busy machine may delay a timer of a client.
+SLACK = 8
 
 
 def scenario(play: Scenario) -> Scenario:
@@ -160,6 +162,34 @@ def drain_waits_for_queued_publishes(run: Run) -> None:
     equal(sorted(other.events("message news")), sorted(numbers(1500)))
 
 
+@scenario
+def drain_waits_for_a_long_download(run: Run) -> None:
+    """The backlog needs 22 of the drain's 30 seconds."""
+    a, b = run.start("ab", LONG_CONFIRM)
+    client, other = run.client(a), run.near_client(b)
+    client("subscribe news")
+    run.line.bits = 1e6
+    other("burst news 274 10000")
+    other("publish news 274 0 cluster")
+    a.end()
+    other("publish news 275 0 cluster")
+    receives(client, "news", numbers(276))
+
+
+@scenario
+def drain_waits_for_a_long_upload(run: Run) -> None:
+    """The backlog fits into the node's window, and needs 24 of the drain's 30 seconds."""
+    a, b = run.start("ab", LONG_CONFIRM)
+    client, other = run.client(a), run.near_client(b)
+    other("subscribe news")
+    run.line.bits = 3e5
+    client("burst news 90 10000")
+    a.end()
+    client("publish news 90 0 cluster")
+    receives(other, "news", numbers(91))
+    equal(client.events("warning"), [])
+
+
 @timed
 def cut_line_is_resumed(run: Run) -> None:
     (a,) = run.start("a")
@@ -180,6 +210,19 @@ def silent_connection_is_replaced(run: Run) -> None:
     other("publish history:1 missed 0 cluster")
     client.expect("message history:1 missed", seconds=25)
     has_returned(client, other)
+
+
+@scenario
+def silence_lasts_10_to_15_seconds(run: Run) -> None:
+    """The end of the connection fails the publish."""
+    (a,) = run.start("a")
+    client, started = run.client(a), time.monotonic()
+    client("publish news heard 0 node")
+    run.line.freeze()
+    frozen = time.monotonic()
+    equal(client.begin("publish news unheard 0 node")(), "error outcome_unknown")
+    if time.monotonic() - started < 9.9 or time.monotonic() - frozen > 15 + SLACK:
+        raise Failed(f"the connection has ended after {time.monotonic() - frozen:.1f} s")
 
 
 @timed
@@ -232,6 +275,43 @@ def long_outage_causes_a_warning(run: Run) -> None:
     client.expect("warning")
     run.line.mend()
     client("publish news back 0 node")
+
+
+@scenario
+def publish_waits_for_a_connection(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    other("subscribe news")
+    run.line.cut()
+    client.expect("warning")
+    refused = run.line.refused
+    publish = client.begin("publish news waiting 0 node")
+    wait_until("two more tries fail", PATIENCE, lambda: run.line.refused >= refused + 2)
+    run.line.mend()
+    equal(publish(), "ok")
+    client("publish news end 0 node")
+    receives(other, "news", ["waiting", "end"])
+
+
+@scenario
+def slow_line_extends_no_timeout(run: Run) -> None:
+    """The messages need minutes, and the node's messages keep the connection."""
+    (a,) = run.start("a")
+    client, other = run.client(a, timeout=3), run.near_client(a)
+    client("subscribe down")
+    run.line.bits = 1e5
+    other("burst down 100 10000")
+    queued = [client.begin("publish up large 900000 none") for _ in range(6)]
+    calls = "publish up small 0 node", "subscribe news", "track tab room ann tab"
+    wait_until("a message is queued", PATIENCE, lambda: any(it.text for it in queued))
+    answers = [client.begin(call) for call in calls]
+
+    def waiting() -> list[str]:
+        return [it.command for it in queued + answers if not it.text]
+
+    wait_until(lambda: f"the end of {waiting()}", 3 + SLACK, lambda: not waiting())
+    equal([it.command for it in answers if it.is_ok], [])
+    equal(client.events("gap") + client.events("unconfirmed"), [])
 
 
 @scenario
@@ -298,6 +378,32 @@ def long_download_keeps_the_connection(run: Run) -> None:
     receives(client, "down", numbers(250))
     client("publish down 250 0 node")
     receives(client, "down", numbers(251))
+
+
+@scenario
+def late_pong_keeps_the_connection(run: Run) -> None:
+    """The answer to a ping waits behind the messages for more than a minute."""
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe down")
+    run.line.bits = 2e5
+    other("burst down 190 10000")
+    client.expect("message down 90")
+    receives(client, "down", numbers(190))
+
+
+@scenario
+def late_ping_keeps_the_connection(run: Run) -> None:
+    """A ping waits behind the client's messages for more than a minute."""
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    other("subscribe up")
+    run.line.bits = 1e5
+    client("burst up 95 10000")
+    other.expect("message up 45")
+    receives(other, "up", numbers(95))
+    client("publish up end 0 node")
+    equal(client.events("warning"), [])
 
 
 @timed
@@ -487,6 +593,27 @@ def since_counts_from_the_subscribe(run: Run) -> None:
         client(f"read {handle}")
         client.expect(f"message {handle} {texts[-1]}")
         equal((gaps(client, handle), client.events(f"message {handle}")), ([], texts[first:]))
+
+
+@scenario
+def slow_reader_without_history_gets_a_gap(run: Run) -> None:
+    """A handle holds 10,000 messages, or 8 MiB with their overhead."""
+    (a,) = run.start("a")
+    client = run.near_client(a)
+    client.needs("+readers")
+    client("subscribe fence")
+    for topic, chunks, size in ("small", 20, 0), ("large", 21, 1000):
+        client(f"open {topic} {topic}")
+        for chunk in range(chunks):  # The node's mailbox has room for one chunk.
+            client(f"burst {topic} 500 {size}")
+            client(f"publish fence {topic}{chunk} 0 node")
+            client.expect(f"message fence {topic}{chunk}")
+        client(f"read {topic}")
+    receives(client, "small", numbers(500) * 20)
+    client.expect("gap large")
+    kept = len(client.events("message large"))
+    if kept != 10_000 and not 5_000 < kept <= (8 << 20) / 1000:
+        raise Failed(f"the handle has kept {kept} messages")
 
 
 @scenario
@@ -837,3 +964,36 @@ def close_reports_what_is_left(run: Run) -> None:
     client("burst news 20 100")
     client("close")
     equal(re.findall(r"up to (\d+) messages", client.expect("warning")), ["20"])
+
+
+@scenario
+def close_sends_for_a_minute(run: Run) -> None:
+    """The messages need two minutes, and the node's messages keep the connection."""
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe down")
+    run.line.bits = 6e4
+    other("burst down 900 1000")
+    client("burst news 900 1000")
+    started, close = time.monotonic(), client.begin("close")
+    wait_until("the client has closed", 60 + SLACK, lambda: close.text)
+    if time.monotonic() - started < 59:
+        raise Failed(f"the client has given up after {time.monotonic() - started:.1f} s")
+    equal(len(re.findall(r"up to \d+ messages", client.expect("warning"))), 1)
+
+
+@scenario
+def close_fails_calls_without_a_connection(run: Run) -> None:
+    (a,) = run.start("a")
+    client = run.client(a)
+    run.line.cut()
+    client.expect("warning")
+    calls = ["publish news text 0 node", "publish news text 0 node a-key", "subscribe news"]
+    calls += ["track tab room ann tab", "watch room", "request echo text 50"]
+    others = ["join billing orders", "serve echo"]  # A client may fail these at once.
+    calls += ["who room"] * client.has("+who") + ["lease job 6 50"] * client.has("leases")
+    refused, answers = run.line.refused, [client.begin(call) for call in calls + others]
+    wait_until("more tries fail", PATIENCE, lambda: run.line.refused >= refused + 8)
+    client("close")
+    wrong = {it.command: it() for it in answers if it() != "error closed"}
+    equal(wrong.items() - {(call, "error no_node") for call in others}, set())

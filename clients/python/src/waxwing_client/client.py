@@ -112,6 +112,7 @@ class Client(AsyncResource):
         """
         if self._session.can_close():
             for member in self._session.members:
+                member.is_client_closing = True
                 member.before_close()
             self._closing = self._closing or spawn(self._close())
             await asyncio.shield(self._closing)

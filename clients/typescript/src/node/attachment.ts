@@ -6,7 +6,7 @@ import type { Losses } from './losses.js';
 import { methods, type Event, type Hello, type Reply, type Request, type ServerFrame, type Welcome } from './proto.js';
 import { callError, Connection, late, nodeError, FLUSH } from './rpc.js';
 import type { Settings } from './settings.js';
-import { deferred, settleable, within, type Deferred } from './time.js';
+import { deferred, settleable, waitAtMost, within, type Deferred } from './time.js';
 import { encode, PREFIX, type DeepPartial } from './wire.js';
 
 /** Only small messages share a frame. */
@@ -195,8 +195,11 @@ export class Attachment {
     return answer.finally(() => clearTimeout(timer));
   }
 
-  /** Sends a request that is answered only if it fails. Waits while the connection is busy. */
-  async tell(body: Body): Promise<void> {
+  /**
+   * Queues a request that is answered only if it fails. Then waits while the connection is busy, but
+   * not beyond `deadline`, a value of `performance.now()`.
+   */
+  async tell(body: Body, deadline: number): Promise<void> {
     if (this.hasEnded || this.hasSentBye) throw new Unsent();
     const bytes = (payloadOf(body)?.length ?? 0) + (body.respond ? OVERHEAD : 0);
     if (bytes > this.frameMax) throw frameTooLarge('payload_too_large', bytes, this.frameMax);
@@ -204,7 +207,8 @@ export class Attachment {
     this.oneWay += 1;
     if (this.oneWay % CONFIRM_EVERY === 0) void this.ping();
     else this.confirmTimer ??= setTimeout(() => void this.ping(), CONFIRM_DELAY).unref();
-    if (this.stream && this.stream.writableLength > QUEUED_MAX) await (this.drained ??= deferred()).promise;
+    if (!this.stream || this.stream.writableLength <= QUEUED_MAX) return;
+    await waitAtMost((this.drained ??= deferred()).promise, Math.max(0, deadline - performance.now()) / 1000);
   }
 
   /** Sends a request without an effect. Its answer shows that the node has the earlier ones. */

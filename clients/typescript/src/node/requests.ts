@@ -29,7 +29,7 @@ export class Requests {
 
   respond(respond: Partial<CallResponse>): Promise<void> {
     const end = performance.now() + this.streams.settings.timeout * 1000;
-    return this.withStream(end, (stream) => stream.tell({ respond }));
+    return this.withStream(end, (stream) => stream.tell({ respond }, end));
   }
 
   /** Waits until the nodes have read all responses. */

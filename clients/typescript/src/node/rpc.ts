@@ -9,7 +9,7 @@ import { TIMEOUT_MAX, type Settings } from './settings.js';
 import { within } from './time.js';
 import { decoder, encode, type DeepPartial, type Method } from './wire.js';
 
-/** Milliseconds that a ping or the end of a stream may take while bytes arrive. */
+/** Milliseconds that the end of a stream may take while bytes arrive. */
 export const FLUSH = 60_000;
 /** Milliseconds between idle checks, and the number of silent checks that end a connection. */
 const IDLE_CHECK = 2000;
@@ -120,7 +120,7 @@ export class Connection {
     const check = () => {
       [bytes, silentChecks] = [socket.bytesRead, socket.bytesRead === bytes ? silentChecks + 1 : 0];
       checksSincePing += 1;
-      if (silentChecks === SILENT_CHECKS_MAX || checksSincePing * IDLE_CHECK > FLUSH) end();
+      if (silentChecks === SILENT_CHECKS_MAX) end();
       else if (isAnswered && checksSincePing >= 2 && !http2.destroyed) {
         [checksSincePing, isAnswered] = [0, false];
         http2.ping(() => (isAnswered = true));

@@ -18,7 +18,7 @@ const FIRST_ROUND = 4000;
 export const CONNECT = 2000;
 export const HELLO = 5000;
 const FENCE = 1500; // for the old node's answers, before the client greets the new one
-const SENDING_FENCE = 20_000; // the same if messages are on their way
+const SENDING_FENCE = 30_000; // the same if messages are on their way; a drain's default grace
 const OVERLAP = 9000; // the old attachment continues to receive for 10 s
 export const BYE = 2000;
 const SILENCE = 5000; // an interruption is reported after this time
@@ -141,7 +141,7 @@ export class Session {
     for (;;) {
       const attachment = await this.attached(end);
       try {
-        return await attachment.tell(body);
+        return await attachment.tell(body, end);
       } catch (error) {
         if (!(error instanceof Unsent)) throw error;
         if (this.current === attachment) this.use(undefined);

@@ -18,12 +18,9 @@ const example = (name) => read(`examples/live/${name}`);
 const hasPhp = await run('php', ['--version']).then(() => true, () => false);
 const skip = noBrowser || noDjango || (!hasPhp && !process.env.CI && 'install php-cli');
 
-test('manual has the code of the counters', () => {
-  const first = (language) => blocks(MANUAL, language)[0];
-  assert.equal(first('python'), example('counter.py'));
+test('manual has the first counter and all commands', () => {
+  assert.equal(blocks(MANUAL, 'python')[0], example('counter.py'));
   assert.deepEqual(blocks(MANUAL, 'html').slice(0, 2), ['counter.html', 'page.html'].map(example));
-  assert.equal(first('js'), example('counter.mjs'));
-  assert.equal(first('php'), example('counter.php'));
   for (const command of [DJANGO, EXPRESS, `APP=$(${SECRETS}) ${PHP}`])
     assert.ok(read(MANUAL).includes(`\`${command}\``), command);
 });

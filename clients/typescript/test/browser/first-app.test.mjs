@@ -18,8 +18,9 @@ const [SETUP, DJANGO, EXPRESS] = manual('sh').map(linesOf);
 
 test('first application has the code of its page', () => {
   assert.deepEqual(manual('html'), [example('page.html')]);
-  for (const [language, name] of [['python', 'app.py'], ['js', 'server.mjs']]) {
-    assert.deepEqual(manual(language), [example(name)]);
+  assert.deepEqual(manual('python'), [example('app.py')]);
+  assert.equal(EXPRESS[0], 'cp ../waxwing/examples/first-app/server.mjs .');
+  for (const name of ['app.py', 'server.mjs']) {
     const { length } = linesOf(example('page.html') + example(name));
     assert.ok(length <= LINES_MAX, `page.html and ${name} have ${length} lines`);
   }

@@ -163,6 +163,23 @@ test('publish is repeated for a limited time', async (t) => {
   }
 });
 
+test('repeats return after 10 s or an answer', async (t) => {
+  let [requests, isUp, now] = [0, false, Date.now()];
+  t.mock.method(Date, 'now', () => now);
+  const waxwing = http(await serve(t, (_, response) => {
+    now += 1000;
+    requests += 1;
+    if (isUp) response.end('{"id":"1"}');
+    else response.writeHead(503).end(JSON.stringify({ error: { code: 'draining', message: 'drains' } }));
+  }), { timeout: 60 });
+  // Each request takes a second.
+  for (const [pause, answers, tries] of [[0, false, 2], [8900, false, 1], [200, false, 2], [0, true, 1], [0, false, 2]]) {
+    [now, isUp, requests] = [now + pause, answers, 0];
+    const isPublished = await waxwing.publish('http:again', 'x').then(() => true, () => false);
+    assert.deepEqual([pause, isPublished, requests], [pause, answers, tries]);
+  }
+});
+
 test('publish is repeated after a refused connection', { timeout: 60_000 }, async (t) => {
   const now = Date.now();
   t.mock.method(Date, 'now', () => now);

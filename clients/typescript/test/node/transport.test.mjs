@@ -9,8 +9,10 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { loadSync } from '@grpc/proto-loader';
 import { Attachment } from '../../dist/esm/node/attachment.js';
+import { Nodes } from '../../dist/esm/node/nodes.js';
 import { methods } from '../../dist/esm/node/proto.js';
 import { callError, Connection } from '../../dist/esm/node/rpc.js';
+import { readSettings } from '../../dist/esm/node/settings.js';
 import { decoder, encode } from '../../dist/esm/node/wire.js';
 import { within } from '../nodes.mjs';
 
@@ -96,6 +98,17 @@ for (const [name, handle, code, message] of [
 test('call without an answer times out', async (t) => {
   const call = connection(t, `127.0.0.1:${await serve(t, () => {})}`).call('list', {}, 50);
   await assert.rejects(within(10, call), { code: 'timeout' });
+});
+
+test('all nodes of a call share its timeout', async (t) => {
+  const addresses = [await serve(t, () => {}), await serve(t, (it) => answer(it, EMPTY, OK))].map((it) => `127.0.0.1:${it}`);
+  const nodes = new Nodes({ ...settings, timeout: 0.05 }, { addresses: () => addresses, connection() {} });
+  t.after(() => nodes.close());
+  await assert.rejects(within(10, nodes.callInTime('list', {})), { code: 'timeout' });
+});
+
+test('calls have 20 s by default', () => {
+  assert.equal(readSettings(['127.0.0.1:1'], {}).timeout, 20);
 });
 
 test('call after a GOAWAY opens another connection', async (t) => {

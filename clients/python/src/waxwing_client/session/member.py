@@ -81,6 +81,7 @@ class Member:
         self._loops: WeakSet[asyncio.Task[Any]] = WeakSet()
         self._is_drained_by_loop = self._is_closed_by_loop = self._has_failed = False
         self._error: WaxwingError | None = None
+        self.is_client_closing = False
 
     async def open(self) -> None:
         if not self._runner and not self._is_ended:
@@ -92,6 +93,8 @@ class Member:
         await self._has_joined.wait()
         if self._error and not self._stream:
             raise self._error
+        if self.is_client_closing and not self._stream:
+            raise WaxwingError("the client is closed", code="closed")
 
     async def get(self) -> Delivery | None:
         """Return the next event, or None after the last one. Then call `finish`."""

@@ -41,8 +41,8 @@ CLIENT = "waxwing-python/0.6.0"
 START_MAX = 4.0
 CONNECT_MAX = 2.0
 #: How long the client waits for the old node's answers before it uses the new node, and how long
-#: if messages are on their way. A drain takes 30 s by default.
-FENCE_MAX, SENDING_FENCE_MAX = 1.5, 20.0
+#: if messages are on their way. The old node reads them for the 30 s of a drain's default grace.
+FENCE_MAX, SENDING_FENCE_MAX = 1.5, 30.0
 #: The old node sends for 10 s after the new one has welcomed the client.
 OVERLAP_MAX = 9.0
 BYE_MAX = 2.0
