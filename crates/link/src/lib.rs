@@ -66,7 +66,8 @@ pub const FRAME_LEN_MAX: usize = 8 << 20;
 const _: () = assert!(PAYLOAD_CEILING + HEADERS_CEILING + (512 << 10) < FRAME_LEN_MAX);
 
 /// Versions of the link protocol that this program supports: its own, and that of the last release.
-pub const VERSIONS: RangeInclusive<u32> = 3..=3;
+/// Each release has a new one, so that the release after the next can refuse it.
+pub const VERSIONS: RangeInclusive<u32> = 3..=4;
 
 const SERVICE_NAME: &str = "waxwing.peer.v1.Link";
 const OPEN_PATH: &str = "/waxwing.peer.v1.Link/Open";
