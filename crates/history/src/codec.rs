@@ -52,7 +52,6 @@ pub(super) enum Call {
         after: u64,
     },
     Read(Read),
-    /// An older version sends the default stamp.
     Delete(Deletion, Stamp),
     Notes,
     /// Announces a log from the sender's store. The answer is `Reply::Counts`.
@@ -95,7 +94,7 @@ pub(super) enum Reply {
     Delete {
         /// From the receiver's own log.
         messages: u64,
-        /// From each of its logs, with its copies. An older version sends none.
+        /// From each of its logs, with its copies.
         logs: Vec<(Start, u64)>,
         /// Of the one message that the deletion names.
         key: Option<KeyUse>,
@@ -117,7 +116,7 @@ pub(super) struct HeardStart {
     /// If the start has ended: the own start of the node that answers, and the number that it had
     /// reached when it noticed the end.
     pub(super) ended: Option<(Start, u64)>,
-    /// How long ago the start ended. An older version does not send it.
+    /// How long ago the start ended.
     pub(super) ended_ago: Option<Duration>,
     /// See `StartInfo::is_missing`.
     pub(super) is_missing: bool,

@@ -67,10 +67,8 @@ impl HistoryService {
     pub(super) fn delete_here(&self, deletion: Deletion, stamp: Stamp) -> Reply {
         // With this lock, no log is restored between the deletion and its note.
         let mut notes = self.storing.notes.lock();
-        let stamps = &self.registry.history().stamps;
-        let stamp = stamp.non_zero().unwrap_or_else(|| stamps.take(self.clock.unix_ms(), 1));
-        stamps.observe(stamp);
         let history = self.registry.history();
+        history.stamps.observe(stamp);
         let of_deleted = || self.registry.keys().of_deleted(deletion.message?);
         let key = deletion.key.or_else(|| history.key_of(&deletion));
         let key = key.or_else(|| self.registry.has_keys().then(of_deleted)?);

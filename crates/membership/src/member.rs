@@ -15,12 +15,12 @@ pub struct Member {
     pub version: String,
     pub state: MemberState,
     pub load: Load,
-    /// `None` for an older version, and for a member without control state.
+    /// `None` for a member without control state.
     pub control: Option<RaftMembership>,
     /// Digest of the topic rules that the member applies. `None` if it applies none, as without
-    /// keys, and for an older version.
+    /// keys.
     pub rules: Option<u64>,
-    /// Digest of its application's file. `None` if it has none, or if its version announces none.
+    /// Digest of its application's file. `None` if it has none.
     pub apps: Option<u64>,
     pub network: MemberNetwork,
     pub me: bool,
@@ -57,7 +57,7 @@ pub struct MemberNetwork {
     /// This node's link to the member passes through a third one.
     pub is_relayed: bool,
     /// The `Members::digest` at which other nodes had copies of its history, or 0 while they lack
-    /// some. `None` without history, and for version 0.4.0.
+    /// some. `None` without history.
     pub history_digest: Option<u64>,
     /// The master names that Sentinel clients use, as far as the member knows, separated by spaces.
     pub sentinel_names: String,
@@ -69,7 +69,7 @@ pub struct Addresses {
     pub grpc: String,
     pub peer: String,
     pub http: String,
-    /// The address for Redis cluster clients. Empty without a Redis port, and for an older version.
+    /// The address for Redis cluster clients. Empty without a Redis port.
     pub redis: String,
     /// The address for Sentinel clients. Empty without `listen.redis`, and for version 0.5.0.
     pub redis_plain: String,
@@ -130,7 +130,7 @@ pub struct ControlGroup {
     pub written: bool,
     /// The lost group that this one continues.
     pub continues: Option<[u8; 16]>,
-    /// The member still receives its copy of the state. Always `false` for version 0.4.0.
+    /// The member still receives its copy of the state.
     pub lacks_copy: bool,
     /// Whether a leader has recently confirmed the member's copy. `None` for version 0.5.0.
     pub is_fresh: Option<bool>,

@@ -86,7 +86,7 @@ mod tests {
 
     use super::Partitions;
     use crate::member::{MemberState, Members};
-    use crate::record::NodeRecord;
+    use crate::record::{FailedPaths, NodeRecord};
     use crate::view::LocalNode;
     use crate::{Addresses, Load};
 
@@ -111,7 +111,7 @@ mod tests {
                 is_settled: false,
                 history_digest: None,
                 sentinel_names: String::new(),
-                failed_paths: None,
+                failed_paths: FailedPaths::of([]),
                 zone: String::new(),
             };
             let node = LocalNode {

@@ -41,13 +41,12 @@ pub(super) struct NodeRecord {
     pub(super) control: Option<RaftMembership>,
     pub(super) rules: Option<u64>,
     pub(super) apps: Option<u64>,
-    /// The member needs no fast gossip. Always `false` for version 0.2.0 and older.
+    /// The member needs no fast gossip.
     pub(super) is_settled: bool,
     pub(super) zone: String,
     pub(super) history_digest: Option<u64>,
     pub(super) sentinel_names: String,
-    /// `None` for version 0.3.0 and older, which relay no connections.
-    pub(super) failed_paths: Option<FailedPaths>,
+    pub(super) failed_paths: FailedPaths,
 }
 
 /// The members that a node can't reach at their own addresses: their names with spaces between
@@ -102,7 +101,7 @@ impl NodeRecord {
             (APPS, self.apps.map(|apps| format!("{apps:016x}")).unwrap_or_default()),
             (SETTLED, self.is_settled.to_string()),
             (ZONE, self.zone.clone()),
-            (FAILED_PATHS, self.failed_paths.clone().map(|it| it.0).unwrap_or_default()),
+            (FAILED_PATHS, self.failed_paths.0.clone()),
             (HISTORY_DIGEST, self.history_digest.map(|it| format!("{it:x}")).unwrap_or_default()),
             (STATUS, self.state.as_str().to_owned()),
         ]
@@ -130,7 +129,7 @@ impl NodeRecord {
             zone: text(ZONE),
             sentinel_names: text(SENTINEL_NAMES),
             history_digest: get(HISTORY_DIGEST).and_then(|text| u64::from_str_radix(text, 16).ok()),
-            failed_paths: Some(FailedPaths(text(FAILED_PATHS))).filter(|it| !it.0.is_empty()),
+            failed_paths: FailedPaths(text(FAILED_PATHS)),
         })
     }
 }
@@ -166,7 +165,7 @@ const fn sign(is_so: bool, sign: &'static str) -> &'static str {
     if is_so { sign } else { "-" }
 }
 
-/// Members of version 0.1.0 have no `format`. They read format 1.
+/// Without a valid `format`, the result has format 1, which all members read.
 pub(super) fn control(text: &str, format: Option<&str>) -> Option<RaftMembership> {
     let group_id = |text: &str| Some(u128::from_str_radix(text, 16).ok()?.to_be_bytes());
     let mut fields = text.split(' ');
@@ -228,7 +227,7 @@ mod tests {
             rules: Some(0xa1),
             apps: Some(0xb2),
             is_settled: true,
-            failed_paths: None,
+            failed_paths: FailedPaths::of([]),
             zone: String::new(),
             history_digest: Some(0xc3),
             sentinel_names: "shop/orders".to_owned(),

@@ -216,7 +216,7 @@ impl MembershipInner {
             core.me.record.load = coarse;
             core.load_published = Some(now);
         }
-        core.me.record.failed_paths = Some(core.view.failed_paths(now));
+        core.me.record.failed_paths = core.view.failed_paths(now);
         let record = core.me.record.clone();
         if core.announced.replace(record.clone()).is_none_or(|it| record.has_news_since(&it)) {
             core.view.note_news(now);

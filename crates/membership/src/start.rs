@@ -116,7 +116,7 @@ async fn prepare(
             history_digest: None,
             sentinel_names: String::new(),
             zone: config.zone.clone(),
-            failed_paths: Some(FailedPaths::of([])),
+            failed_paths: FailedPaths::of([]),
         },
         since: now,
     };

@@ -56,7 +56,7 @@ pub(super) struct Call {
     pub(super) request: RpcRequest,
 }
 
-/// Members of version 0.1.0 know the first four variants and refuse the others as invalid.
+/// A member refuses a variant that it does not know as invalid.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum RpcRequest {
     Append(AppendEntriesRequest<TypeConfig>),

@@ -189,8 +189,6 @@ impl Network {
                     *self.check.result.lock() = Some(Disk::Older);
                     return true;
                 }
-                // Version 0.4.0 refuses a renamed member until the leader has stored its name.
-                Err(Failed::Refused(Refused::OtherMember)) => {}
                 // Members without a group or in another one refuse this request.
                 Ok(_) | Err(Failed::Refused(_)) => drop(answered.insert(id)),
                 Err(_) => {}

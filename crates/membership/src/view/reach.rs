@@ -15,9 +15,9 @@ use crate::member::MemberState;
 use crate::record::FailedPaths;
 
 impl Observation {
-    /// Whether the member announces a direct path to `name`. `None` for version 0.3.0 and older.
+    /// Whether the member announces a direct path to `name`. `None` until its record arrives.
     fn reaches(&self, name: &NodeName) -> Option<bool> {
-        Some(!self.record.as_ref()?.failed_paths.as_ref()?.contains(name))
+        Some(!self.record.as_ref()?.failed_paths.contains(name))
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::envelope::{Holder, Refusal};
 use crate::member::{Addresses, Load};
-use crate::record::NodeRecord;
+use crate::record::{FailedPaths, NodeRecord};
 
 /// A view, its clock, and the entries that chitchat would have.
 struct TestCluster {
@@ -33,7 +33,7 @@ fn record(state: MemberState) -> NodeRecord {
         is_settled: false,
         history_digest: None,
         sentinel_names: String::new(),
-        failed_paths: None,
+        failed_paths: FailedPaths::of([]),
         zone: String::new(),
     }
 }

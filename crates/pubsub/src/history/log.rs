@@ -499,7 +499,7 @@ pub struct TopicItems {
     pub floor: u64,
     /// Further messages follow the last batch.
     pub more: bool,
-    /// With `more`, the stamp of the next batch. Version 0.4.0 sends none.
+    /// With `more`, the stamp of the next batch.
     pub next: Stamp,
     /// Whether a limit has evicted the latest value.
     pub is_value_lost: bool,

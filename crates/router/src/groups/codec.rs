@@ -100,8 +100,7 @@ pub(crate) fn parse_reply(reply: pb::CallReply) -> Result<Item, CodecError> {
     })
 }
 
-/// A gap without a count. `glob` has its own field, because nodes of 0.4.0 read the rest of the
-/// topic as the group's name.
+/// A gap without a count. On a link, the topic names only the group, and `glob` has its own field.
 pub(crate) fn gap(namespace: &str, group: &str, glob: &[u8]) -> pb::Gap {
     let namespace = Namespace::parse(namespace).unwrap_or_default();
     let (namespace, topic) = gap_topic(&namespace, group, &[]);

@@ -74,7 +74,7 @@ fn members_with_other_state_are_reported() {
         (Some(7), Some(2), &["topic_rules_differ"][..]),
         (None, Some(2), &["app_files_differ"]),
         (None, Some(1), &[]),
-        // Version 0.2.0 announces no file.
+        // The other members have no file.
         (None, None, &[]),
     ] {
         set_rules(&mut inputs, rules, apps);
