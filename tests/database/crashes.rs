@@ -126,7 +126,7 @@ async fn app_limits_its_jobs_until_cancelled() {
          [[app.rule]]\npattern = 'jobs:export'\nhandler = {{ url = 'http://${{EXPORTS}}/' }}",
         pages.local_addr().unwrap()
     );
-    let apps = Apps::parse(&file, Some(&|_| Some(exports.local_addr().unwrap().to_string())));
+    let apps = Apps::parse(&file, Some(&|_: &str| Some(exports.local_addr().unwrap().to_string())));
     let secrets = [ClusterSecret::new(&[b'a'; 32]).unwrap()];
     let access = AccessPolicy::default().with_apps(&apps.unwrap(), &secrets).unwrap();
     sql.run(

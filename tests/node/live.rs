@@ -87,7 +87,7 @@ impl Site {
              handler = \"http://{}/waxwing\"\n{file}",
             self.backend.address()
         );
-        let apps = Apps::parse(&file, Some(&|_| None)).unwrap();
+        let apps = Apps::parse(&file, Some(&|_: &str| None)).unwrap();
         Arc::new(access.with_apps(&apps, &[cluster_secret()]).unwrap())
     }
 

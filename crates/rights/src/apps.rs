@@ -35,7 +35,7 @@ pub(crate) use protocols::ProtocolSettings;
 pub use protocols::is_cache_channel;
 use protocols::{RawPusher, RawTurbo, cache_rules};
 use quotas::RawTenant;
-pub use variables::Variables;
+pub use variables::{VariableSource, Variables};
 
 /// The usual name of the file.
 pub const FILE: &str = "waxwing.app.toml";

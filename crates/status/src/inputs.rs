@@ -180,7 +180,7 @@ impl StatusInputs {
             return Some("no other node answers".to_owned());
         }
         if let Some(why) = self.not_ready() {
-            return Some(why);
+            return Some(why.into_text());
         }
         if let Some(peer) = peers().find(|peer| peer.state != MemberState::Ready) {
             return Some(format!("{} is {}", peer.name, peer.state));
@@ -204,7 +204,7 @@ impl StatusInputs {
         self.links.iter().find(|link| link.peer == *peer && link.direction == direction)
     }
 
-    pub(super) fn not_ready(&self) -> Option<String> {
+    pub(super) fn not_ready(&self) -> Option<NotReady> {
         let unlinked: Vec<_> = self
             .members
             .live_peers()
@@ -239,36 +239,52 @@ pub(super) struct Readiness<'a> {
     pub lacking: &'a [&'a NodeName],
 }
 
-/// Returns why this node must not accept clients, or `None` if it is ready. A silent peer never
-/// makes a ready node unready.
-pub(super) fn not_ready(inputs: &Readiness<'_>) -> Option<String> {
+/// Why a node must not accept clients.
+#[derive(Debug)]
+pub(super) enum NotReady {
+    /// A sentence about the node itself.
+    State(String),
+    /// Something that the node needs from its peers.
+    Waiting(String),
+}
+
+impl NotReady {
+    pub(super) fn into_text(self) -> String {
+        let (Self::State(text) | Self::Waiting(text)) = self;
+        text
+    }
+}
+
+/// Returns `None` if this node is ready. A silent peer never makes a ready node unready.
+pub(super) fn not_ready(inputs: &Readiness<'_>) -> Option<NotReady> {
+    use NotReady::{State, Waiting};
     if let Some(reason) = inputs.fatal {
-        return Some(format!("this node is stopping: {reason}"));
+        return Some(State(format!("this node is stopping: {reason}")));
     }
     if let Some(reason) = inputs.isolated {
-        return Some(format!("this node is isolated: {reason}"));
+        return Some(State(format!("this node is isolated: {reason}")));
     }
     if let Some(missing) = inputs.missing_rules.filter(|missing| !missing.allows_readiness)
         && matches!(inputs.state, MemberState::Joining | MemberState::Ready)
     {
-        return Some(missing.why.to_owned());
+        return Some(State(missing.why.to_owned()));
     }
-    match inputs.state {
-        MemberState::Ready => None,
-        MemberState::Draining => Some("this node is draining".to_owned()),
-        MemberState::Leaving => Some("this node is leaving the cluster".to_owned()),
-        MemberState::Down => Some("this node is marked as down".to_owned()),
+    Some(match inputs.state {
+        MemberState::Ready => return None,
+        MemberState::Draining => State("this node is draining".to_owned()),
+        MemberState::Leaving => State("this node is leaving the cluster".to_owned()),
+        MemberState::Down => State("this node is marked as down".to_owned()),
         MemberState::Joining if inputs.live < inputs.expect => {
-            Some(format!("{} of {} expected members are live", inputs.live, inputs.expect))
+            Waiting(format!("{} of {} expected members are live", inputs.live, inputs.expect))
         }
         MemberState::Joining if !inputs.unlinked.is_empty() => {
-            Some(format!("waiting for links with {}", listed(inputs.unlinked)))
+            Waiting(format!("waiting for links with {}", listed(inputs.unlinked)))
         }
         MemberState::Joining if !inputs.lacking.is_empty() => {
-            Some(format!("waiting for the presences of {}", listed(inputs.lacking)))
+            Waiting(format!("waiting for the presences of {}", listed(inputs.lacking)))
         }
-        MemberState::Joining => Some("this node is joining the cluster".to_owned()),
-    }
+        MemberState::Joining => State("this node is joining the cluster".to_owned()),
+    })
 }
 
 /// Joins the first names and adds how many more there are.

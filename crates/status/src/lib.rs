@@ -184,7 +184,7 @@ impl StatusHandle {
             unlinked: &unlinked,
             lacking: &lacking.iter().collect::<Vec<_>>(),
         });
-        reason.map_or(Ok(()), Err)
+        reason.map_or(Ok(()), |reason| Err(reason.into_text()))
     }
 
     /// Renders the page `/metrics`, with current gauges and the series of the current members.

@@ -199,15 +199,18 @@ fn codes(inputs: &StatusInputs) -> Vec<String> {
 fn unready_node_gives_the_reason() {
     let mut inputs = healthy();
     set_state(&mut inputs, "a", MemberState::Joining);
-    assert_eq!(inputs.not_ready().unwrap(), "this node is joining the cluster");
+    assert_eq!(inputs.not_ready().unwrap().into_text(), "this node is joining the cluster");
     inputs.lacking = vec![name("c")];
-    assert_eq!(inputs.not_ready().unwrap(), "waiting for the presences of c");
+    assert_eq!(inputs.not_ready().unwrap().into_text(), "waiting for the presences of c");
     inputs.linked = BTreeSet::new();
-    assert_eq!(inputs.not_ready().unwrap(), "waiting for links with b, c");
+    assert_eq!(inputs.not_ready().unwrap().into_text(), "waiting for links with b, c");
     inputs.node.expect = 4;
-    assert_eq!(inputs.not_ready().unwrap(), "3 of 4 expected members are live");
+    assert_eq!(inputs.not_ready().unwrap().into_text(), "3 of 4 expected members are live");
     inputs.isolated = Some("b and c don't hear it".into());
-    assert_eq!(inputs.not_ready().unwrap(), "this node is isolated: b and c don't hear it");
+    assert_eq!(
+        inputs.not_ready().unwrap().into_text(),
+        "this node is isolated: b and c don't hear it"
+    );
     assert_eq!(report(&inputs).node.state, "isolated");
 }
 

@@ -17,7 +17,7 @@ use waxwing_config::Faults;
 use waxwing_config::apps::{read_apps, read_dotenv};
 use waxwing_config::secrets::{read_deriving, read_private, read_public};
 use waxwing_database::Address;
-use waxwing_rights::apps::{self, Apps};
+use waxwing_rights::apps::{self, Apps, VariableSource};
 use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::DerivedAuthority;
 
@@ -83,6 +83,26 @@ pub(crate) struct Expanded {
     pub(crate) requested: BTreeSet<String>,
     /// One for each line of `variables.env` that has no effect.
     pub(crate) warnings: Vec<String>,
+}
+
+/// The files with a deployment's variables. Records how the application's file uses them.
+struct VariableFiles<'a> {
+    /// Returns the text of the file that must have a variable.
+    text_of: &'a dyn Fn(&str) -> &'a str,
+    requested: RefCell<BTreeMap<String, String>>,
+    missing: RefCell<BTreeSet<String>>,
+}
+
+impl VariableSource for VariableFiles<'_> {
+    fn get(&self, name: &str) -> Option<String> {
+        let value = dotenv::get((self.text_of)(name), name).unwrap_or_default().trim().to_owned();
+        self.requested.borrow_mut().insert(name.to_owned(), value.clone());
+        Some(value)
+    }
+
+    fn report_missing(&self, name: &str) {
+        self.missing.borrow_mut().insert(name.to_owned());
+    }
 }
 
 impl Deployment {
@@ -173,25 +193,22 @@ impl Deployment {
             let hint = format!("move its line to {SECRETS} beside it, and list that in .gitignore");
             return Err(Hinted { what, hint }.into());
         }
-        let requested = RefCell::new(BTreeMap::new());
-        let get = |name: &str| {
-            let text = if secret_names.contains(name) { &secrets } else { &text };
-            let value = dotenv::get(text, name).unwrap_or_default().trim().to_owned();
-            requested.borrow_mut().insert(name.to_owned(), value.clone());
-            Some(value)
+        let files = VariableFiles {
+            text_of: &|name| if secret_names.contains(name) { &secrets } else { &text },
+            requested: RefCell::default(),
+            missing: RefCell::default(),
         };
-        let apps = read_apps(&self.app_file(), Some(&get));
-        let (empty, values): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            requested.into_inner().into_iter().partition(|(_, value)| value.is_empty());
-        let requested: BTreeSet<_> = empty.keys().chain(values.keys()).cloned().collect();
+        let apps = read_apps(&self.app_file(), Some(&files));
+        let mut values = files.requested.into_inner();
+        let requested: BTreeSet<_> = values.keys().cloned().collect();
+        values.retain(|_, value| !value.is_empty());
         let warnings = text.lines().zip(1..).filter_map(|(line, number)| {
             let why = why_unused(line, &requested)?;
             Some(format!("{}:{number}: {why}", self.file(VARIABLES).display()))
         });
         let warnings = warnings.collect();
-        let faults = apps.as_ref().err().map(Faults::to_string).unwrap_or_default();
-        let missing = empty.into_keys().filter(|name| faults.contains(&format!(" {name} ")));
-        Ok(Expanded { apps, values, missing: missing.collect(), requested, warnings })
+        let missing = Vec::from_iter(files.missing.into_inner());
+        Ok(Expanded { apps, values, missing, requested, warnings })
     }
 
     /// Whether the application's file or the secret differs from the copy of the nodes.

@@ -237,7 +237,7 @@ fn digest_follows_values_and_ignores_layout() {
     for line in ["secrets = [1, 2]", "sessions = 1", "own_origins = []"] {
         assert_ne!(digest(&format!("{FILE}{line}")), digest(FILE), "{line}");
     }
-    let moved = Apps::parse(FILE, Some(&|_| Some("https://new.example.com".to_owned())));
+    let moved = Apps::parse(FILE, Some(&|_: &str| Some("https://new.example.com".to_owned())));
     assert_ne!(Some(moved.unwrap().digest), digest(FILE));
 }
 

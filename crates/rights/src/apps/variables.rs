@@ -3,8 +3,20 @@
 //! Invariant: errors show no value of a variable, and no variable of Waxwing is read, because these
 //! hold its secrets.
 
-/// Returns the value of a variable.
-pub type Variables<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub type Variables<'a> = &'a dyn VariableSource;
+
+pub trait VariableSource {
+    fn get(&self, name: &str) -> Option<String>;
+
+    /// Receives each variable that has neither a value nor a default.
+    fn report_missing(&self, _name: &str) {}
+}
+
+impl<F: Fn(&str) -> Option<String>> VariableSource for F {
+    fn get(&self, name: &str) -> Option<String> {
+        self(name)
+    }
+}
 
 /// The values of variables are not expanded again.
 pub(super) fn expand(text: &str, variables: Variables<'_>) -> Result<String, String> {
@@ -20,9 +32,10 @@ pub(super) fn expand(text: &str, variables: Variables<'_>) -> Result<String, Str
         if name.to_ascii_uppercase().starts_with("WAXWING_") {
             return Err(format!("{name} may hold a secret; use a name without WAXWING_"));
         }
-        let value = variables(name).unwrap_or_default();
+        let value = variables.get(name).unwrap_or_default();
         let value = [value.trim(), default].into_iter().find(|it| !it.is_empty());
         let value = value.ok_or_else(|| {
+            variables.report_missing(name);
             let example = if name.ends_with("URL") { "https://example.com" } else { "VALUE" };
             format!(
                 "the variable {name} is not set; set it for the nodes, or in .env for waxwing dev, such as {name}={example}"

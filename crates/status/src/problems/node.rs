@@ -7,7 +7,7 @@ use waxwing_runtime::supervise::TaskState;
 
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
-use crate::inputs::{DiskInputs, StatusInputs};
+use crate::inputs::{DiskInputs, NotReady, StatusInputs};
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let me = place(&inputs.me);
@@ -55,14 +55,13 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     }
 }
 
-fn unready(inputs: &StatusInputs, reason: String) -> DetectedProblem {
+fn unready(inputs: &StatusInputs, reason: NotReady) -> DetectedProblem {
     if matches!(inputs.me.state, MemberState::Draining | MemberState::Leaving) {
-        return problem(codes::DRAINING, "", reason, "wait; the node stops by itself");
+        return problem(codes::DRAINING, "", reason.into_text(), "wait; the node stops by itself");
     }
-    let message = if reason.starts_with("this node") {
-        reason
-    } else {
-        format!("this node is not ready: {reason}")
+    let message = match reason {
+        NotReady::State(text) => text,
+        NotReady::Waiting(text) => format!("this node is not ready: {text}"),
     };
     let hint = match inputs.auth.missing_rules {
         _ if inputs.live() < inputs.node.expect => "start the missing nodes",

@@ -112,7 +112,7 @@ fn database_faults_are_reported_as_their_problems() {
     ] {
         let inputs = inputs(database);
         assert_eq!(codes(&inputs), expected);
-        assert_eq!(inputs.not_ready(), None);
+        assert!(inputs.not_ready().is_none());
     }
     for (ignores_rules, step) in [(false, "rule shop jobs:mail"), (true, "application's file")] {
         let mut inputs = inputs(unserved());
