@@ -84,7 +84,7 @@ async fn page_absent_at_kill_receives_gap() {
     let before = format!("last-event-id: {}\r\n", ann.last_id);
 
     drop(old);
-    ann.expect_event("gap").await;
+    assert_eq!(ann.expect_event("gap").await["reason"], "member_lost");
     page_with_headers(&new, "bob", &before).await.expect_event("gap").await;
 
     sql.run("SELECT waxwing.publish('history:1', e) FROM unnest('{later,last}'::text[]) e").await;

@@ -1,10 +1,14 @@
 //! Tests of messages between nodes.
 
+use std::time::Duration;
+
 use cluster_tests::in_process::{Cluster, publish, texts, topic};
 use cluster_tests::wait::{TIMEOUT, within};
 use waxwing_client::Event;
 use waxwing_config::Config;
 use waxwing_node::NodeHandle;
+use waxwing_proto::v1::Confirm;
+use waxwing_proto::v1::gap::Reason;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn publish_without_subscribers_is_not_forwarded() {
@@ -121,4 +125,29 @@ async fn node_with_dead_seeds_answers_subscribes() {
     };
     within("a subscribe is answered before the node is ready", Box::pin(answered_before_ready))
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_cut_causes_gap_before_and_after_return() {
+    let cluster = Cluster::proxied(["b", "a"].map(|name| {
+        let mut config = Config::for_test(name);
+        config.limits.confirm = Duration::from_secs(3_600);
+        config.limits.link_window_age = Duration::from_secs(1);
+        config
+    }))
+    .await;
+    let mut subscriber = cluster.recorded("b", "subscriber").await;
+    subscriber.subscribe_everywhere(&["t"], &[]).await.unwrap();
+    let mut publisher = cluster.recorded("a", "publisher").await;
+    let mut expect_gap = async || {
+        let gap = subscriber.gap().await.unwrap();
+        assert_eq!((gap.reason(), gap.certain, gap.origin.as_str()), (Reason::Link, false, "a"));
+    };
+    let connections = cluster.connections("a", "b");
+    connections.cut();
+    expect_gap().await;
+    // The first gap can't cover this message.
+    publisher.publish_numbered("t", Confirm::Node).await.unwrap();
+    connections.heal();
+    expect_gap().await;
 }

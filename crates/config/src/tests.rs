@@ -331,6 +331,17 @@ fn open_ports_name_the_missing_protection() {
 }
 
 #[test]
+fn each_open_client_port_needs_tls_and_keys() {
+    for port in ["grpc", "http", "redis", "web"] {
+        let open = || Given::default().flag(&format!("listen-{port}"), "192.0.2.7:7409");
+        one_fault(&open(), "neither keys nor TLS");
+        one_fault(&open().flag("allow-plaintext", "true"), "no keys: ");
+        one_fault(&open().flag("allow-anonymous", "true"), "no TLS: ");
+        assert!(open().insecure().load().is_ok(), "{port}");
+    }
+}
+
+#[test]
 fn development_tokens_are_for_this_host_only() {
     let mut given = Given::default().flag("listen-web", "0.0.0.0:7404").insecure();
     given.sources.development = true;

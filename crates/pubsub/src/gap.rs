@@ -134,3 +134,24 @@ impl Dropped {
         gaps
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use waxwing_base::types::{ClusterName, Namespace, TopicHasher};
+
+    use super::{Arc, Dropped, GapReason};
+
+    #[test]
+    fn losses_beyond_4096_topics_share_one_gap() {
+        let hasher = TopicHasher::new(&ClusterName::parse("test").unwrap());
+        let (mut dropped, origin) = (Dropped::default(), Arc::<str>::from("a"));
+        for number in 0..4_099 {
+            let topic = hasher.topic(&Namespace::default(), &format!("t{number}"), 100).unwrap();
+            dropped.count(&topic, &origin, 2);
+        }
+        let gaps = dropped.into_gaps(GapReason::Link);
+        let (rest, named) = gaps.split_last().unwrap();
+        assert_eq!((named.len(), rest.topics.len(), rest.missing), (4_096, 0, Some(6)));
+        assert!(named.iter().all(|it| it.certain && it.topics.len() == 1 && it.missing == Some(2)));
+    }
+}

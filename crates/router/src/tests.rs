@@ -1,6 +1,7 @@
 //! Two routers whose links are in memory. A frame arrives only when the test passes it on.
 //! Gossip uses UDP on loopback.
 
+mod gaps;
 mod page_sessions;
 mod repeats;
 mod rounds;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::browser::sign_token;
-use cluster_tests::http::request;
+use cluster_tests::http::{exchange, request};
 use cluster_tests::wait::{until, within};
 use cluster_tests::websocket::{UPGRADE, WebSocket};
 use md5::{Digest as _, Md5};
@@ -130,6 +130,14 @@ async fn get(node: &AppNode, path: &str) -> Value {
 async fn trigger(node: &AppNode, channel: &str, data: &str) {
     let event = json!({ "name": "changed", "channel": channel, "data": data });
     assert_eq!(post(node, "events", event).await, 200);
+}
+
+/// Publishes the event `changed` with Waxwing's own API, and waits for all confirmations.
+pub(super) async fn publish_event(node: &AppNode, channel: &str, text: &str) {
+    let line = format!("POST /v1/topics/{channel}/publish?confirm=cluster");
+    let headers = format!("authorization: Bearer {}\r\nwaxwing-event: changed\r\n", key("shop", 1));
+    let (status, answer) = exchange(node.http, &line, &headers, &json!(text).to_string()).await;
+    assert_eq!(status, 200, "{answer}");
 }
 
 fn token(mut claims: Value) -> String {
@@ -349,6 +357,27 @@ async fn long_list_of_members_arrives_complete() {
         assert_eq!(page.expect(SUBSCRIBED).await["presence"]["count"], id);
         pages.push(page);
     }
+}
+
+#[tokio::test]
+async fn cache_survives_a_kill_only_with_store() {
+    let file = b"[[app]]\nname = 'shop'\npusher = {}\n\
+        rule = [{ pattern = 'private-cache-stored', latest = true, store = true }]";
+    let dir = tempfile::tempdir().unwrap();
+    let data_dir = format!("--data-dir={}", dir.path().display());
+    let mut node = AppNode::start_with(file, &["--name=a", &data_dir]).await;
+    for text in ["old", "new"] {
+        publish_event(&node, "private-cache-memory", text).await;
+        publish_event(&node, "private-cache-stored", text).await;
+    }
+    node.process.kill9();
+
+    let node = AppNode::start_with(file, &["--name=a", &data_dir]).await;
+    let mut page = Page::connect(&node).await;
+    page.subscribe("private-cache-stored", None).await;
+    assert_eq!(page.expect("changed").await, "new");
+    page.subscribe("private-cache-memory", None).await;
+    page.expect("pusher:cache_miss").await;
 }
 
 #[tokio::test]

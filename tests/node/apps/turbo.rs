@@ -7,7 +7,7 @@ use cluster_tests::websocket::WebSocket;
 use serde_json::{Value, json};
 use waxwing_rights::signatures::{SignatureScheme, sign};
 
-use super::pusher::Page;
+use super::pusher::{Page, publish_event};
 use super::{AppNode, key, secret};
 
 const FILE: &[u8] = br#"[[app]]
@@ -150,4 +150,34 @@ async fn after_loss(file: &[u8]) -> String {
     while next(&mut socket).await["message"] != "<b>" {}
     b.process.kill9();
     next(&mut socket).await["message"].to_string()
+}
+
+#[tokio::test]
+async fn signed_pages_get_replays_only_while_connected() {
+    // More messages of 64 KiB than the buffers of the operating system hold.
+    const BURST: usize = 200;
+    let file = b"[[app]]\nname = 'shop'\nturbo = {}\npusher = {}\n\
+        rule = [{ pattern = '*', history = '1000 10m 64MB' }]";
+    let node = AppNode::start_with(file, &["--name=a", "--limits-mailbox-stall=10m"]).await;
+    let open = async || {
+        let (mut turbo, mut pusher) = (connect(&node).await, Page::connect(&node).await);
+        turbo.send([command("subscribe", &identifier(TURBO, "shop", STREAM))]).await.unwrap();
+        assert_eq!(next(&mut turbo).await["type"], "confirm_subscription");
+        pusher.subscribe(STREAM, None).await;
+        (turbo, pusher)
+    };
+    let text = |n: usize| format!("{n}{}", "x".repeat(64 << 10));
+
+    let mut slow = open().await;
+    for n in 0..BURST {
+        publish_event(&node, STREAM, &text(n)).await;
+    }
+    let mut returned = open().await;
+    publish_event(&node, STREAM, &text(BURST)).await;
+    for ((turbo, pusher), first) in [(&mut slow, 0), (&mut returned, BURST)] {
+        for n in first..=BURST {
+            let received = [next(turbo).await["message"].take(), pusher.expect("changed").await];
+            assert!(received.iter().all(|it| *it == text(n)), "message {n} is missing");
+        }
+    }
 }

@@ -82,6 +82,25 @@ async fn values_of_one_request_share_a_lookup() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn publish_never_overtakes_the_lookup_of_a_key() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    ["a", "b"].iter().for_each(|name| keep_latest(&cluster.node(name)));
+    let open = async |name: &str| {
+        Session::open(&Caller::default(), &cluster.node(name), Hello::default()).await.unwrap()
+    };
+    let (publisher, mut subscriber) = (open("a").await, open("b").await);
+    subscriber.subscribe(&[], &["price:*"]).await;
+    let mut sent = Vec::new();
+    for number in 0..30 {
+        let (topic, text) = (format!("price:{}", number % 3), number.to_string());
+        let once = if number % 2 == 0 { text.clone() } else { String::new() };
+        publisher.send_one(0, Kind::Publish(PublishRequest { once, ..to(&topic, &text) })).await;
+        sent.push((topic, text));
+    }
+    assert_eq!(subscriber.messages(sent.len()).await, sent);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn values_of_waiting_frames_share_a_lookup() {
     let cluster = distant_nodes().await;
     let session = Session::open(&Caller::default(), &cluster.node("a"), Hello::default()).await;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, TestNode, publish};
 use cluster_tests::redis::{Redis, Reply, array, command};
 use cluster_tests::wait::within;
+use waxwing_client::Event;
 use waxwing_config::{Config, OnGap, Secret};
 use waxwing_node::NodeHandle;
 
@@ -165,6 +166,19 @@ async fn rest_after_drain(mut client: Redis, handle: &NodeHandle) -> Vec<u8> {
     })
     .await;
     rest
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn gap_is_invisible_by_default() {
+    let mut cluster = Cluster::start(&["a", "b"]).await;
+    let mut client = Redis::connect(&cluster.node("a")).await;
+    client.expect_reply(&[b"SUBSCRIBE", b"c"], &array(b'*', &[b"subscribe", b"c", b":1"])).await;
+    let (witness, mut events) = cluster.subscriber("a", "other").await;
+    cluster.kill("b").await;
+    let gap = within("the death is reported", events.next()).await;
+    assert!(matches!(gap, Some(Event::Gap(_))), "{gap:?}");
+    publish(&witness, "c", "x").await;
+    client.expect(&array(b'*', &[b"message", b"c", b"x"])).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

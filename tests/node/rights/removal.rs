@@ -166,6 +166,9 @@ async fn removed_user_loses_one_topic_on_all_protocols() {
         let (status, _) = ann.http(&b, "GET", &format!("/v1/topics/{topic}/history"), "").await;
         assert_eq!(status, if expected.is_ok() { 200 } else { 403 });
     }
+    for (pattern, expected) in [("r*", Err("removed".to_owned())), ("l*", Ok(()))] {
+        assert_eq!(session.run(Action::Pattern(pattern)).await, expected, "{pattern}");
+    }
     let mut page = Browser::connect(&b, &format!("access_token={old}")).await;
     page.send(join("room", &old)).await;
     assert_eq!(page.json().await[4]["response"]["reason"], "removed");

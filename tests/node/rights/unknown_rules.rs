@@ -22,7 +22,8 @@ use crate::web;
 
 const UNKNOWN: &str = "rules_unknown";
 
-/// Nodes whose access file names the namespace `local`. The cluster has the rules of `acme-1`.
+/// Nodes whose access file names the namespaces `local` and `acme-local`. The cluster has the rules
+/// of `acme-1`.
 struct Setup {
     cluster: Cluster,
     keys: Keys,
@@ -37,6 +38,7 @@ impl Setup {
         let admin = Caller::with_key(&keys.add("default", "admin = true"));
         let local = Caller::with_key(&keys.add("local", ALL));
         keys.entries.push("[[namespace]]\nname = \"local\"\n[[namespace]]\nname = \"*\"\n".into());
+        keys.entries.push("[[namespace]]\nname = \"acme-local\"\n".into());
         let token = tokens::with_rights("acme-1", ALL);
         Self { cluster: Cluster::default(), keys, admin, local, token }
     }
@@ -154,6 +156,8 @@ async fn new_node_without_quorum_refuses_until_repaired() {
         assert!(client.redis(&new).await.unwrap_err().starts_with("-LOADING "));
     }
     assert_eq!(subscribe(&setup.local, &new).await, Ok(()));
+    let local_user = Caller::with_key(&tokens::with_rights("acme-local", ALL));
+    assert_eq!(subscribe(&local_user, &new).await, Ok(()));
     let (status, readiness) = setup.admin.http(&new, "GET", "/readyz", "").await;
     assert!(status == 503 && readiness.contains("topic rules"), "{readiness}");
     for path in ["/status", "/status/cluster", "/metrics"] {

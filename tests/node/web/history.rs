@@ -1,12 +1,16 @@
 //! Browsers that return to topics with history, over channels and Server-Sent Events.
 
+use std::time::Duration;
+
 use cluster_tests::browser::Browser;
-use cluster_tests::in_process::Cluster;
+use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::websocket::Message;
 use serde_json::{Value, json};
+use waxwing_base::history_rules::Keep;
 
 use super::events::{open_stream, reopen_stream};
 use super::{backend, config, publish, start, token};
+use crate::history::keep_all;
 
 /// Topics with this beginning have history on a node for development.
 const ROOM: &str = "history:room";
@@ -152,4 +156,76 @@ async fn event_stream_reports_what_it_can_not_prove() {
     let data: Value = serde_json::from_str(&data).unwrap();
     assert_eq!((&*name, &data["topic"]), ("gap", &json!("history:news")));
     assert_eq!(data["reason"], "invalid_position");
+}
+
+/// More messages of 64 KiB than the buffers of the operating system hold.
+const BURST: u64 = 200;
+
+/// A node that keeps so many messages of each topic, and disconnects no slow client.
+async fn keeping(messages: u32) -> TestNode {
+    let node = start(|config| config.limits.mailbox_stall = Duration::from_secs(600)).await;
+    keep_all(&node, Keep { messages, bytes: 64 << 20, ..Keep::DEFAULT });
+    node
+}
+
+async fn joined_page(node: &TestNode, topic: &str) -> Browser {
+    let mut page = Browser::connect(node, &token("ann")).await;
+    let wishes = json!({ "watch": "none", "config": { "presence": { "enabled": false } } });
+    join(&mut page, topic, wishes).await;
+    page
+}
+
+async fn publish_burst(node: &TestNode) {
+    let backend = backend(node).await;
+    for n in 0..BURST {
+        let payload = json!({ "n": n, "more": "x".repeat(64 << 10) }).to_string();
+        publish(&backend, "room", "moved", &[payload.as_bytes()]).await;
+    }
+}
+
+/// The number of the next message, or the payload of a gap.
+async fn next_number(page: &mut Browser) -> Result<u64, Value> {
+    loop {
+        let mut message = page.json().await;
+        if message[3] == "gap" {
+            return Err(message[4].take());
+        }
+        if let Some(n) = message[4]["n"].as_u64().or(message[4]["payload"]["n"].as_u64()) {
+            return Ok(n);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slow_browsers_catch_up_from_history() {
+    let node = keeping(1_000).await;
+    let mut pages = [joined_page(&node, "room").await, joined_page(&node, "realtime:room").await];
+    let mut source = open_stream(&node, &format!("topic=room&{}", token("ann"))).await;
+    publish_burst(&node).await;
+    for n in 0..BURST {
+        for page in &mut pages {
+            assert_eq!(next_number(page).await, Ok(n));
+        }
+        assert_eq!(source.expect_event("moved").await["n"], n);
+    }
+    assert!(node.router().history().report().caught_up > 0, "no client was slow");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slow_page_receives_gap_for_evicted_messages() {
+    let node = keeping(2).await;
+    let mut page = joined_page(&node, "room").await;
+    publish_burst(&node).await;
+    let (mut next, mut gaps) = (0, Vec::new());
+    while next < BURST {
+        match next_number(&mut page).await {
+            Ok(n) => {
+                assert!(n == next || (n > next && !gaps.is_empty()), "{n} instead of {next}");
+                next = n + 1;
+            }
+            Err(gap) => gaps.push(gap),
+        }
+    }
+    let is_possible = |gap: &Value| gap["reason"] == "slow_subscriber" && gap["missing"].is_null();
+    assert!(!gaps.is_empty() && gaps.iter().all(is_possible), "{gaps:?}");
 }

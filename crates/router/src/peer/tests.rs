@@ -121,3 +121,10 @@ fn closed_mailboxes_free_their_places() {
     assert_eq!(state.remember(one), None);
     assert_eq!(gaps_at(&mut state, 20_000), Some(vec![vec![topic("t")]]));
 }
+
+#[test]
+fn peer_is_gone_after_two_window_ages() {
+    let state = PeerInner { gone_since: Some(Time::ZERO), ..PeerInner::default() };
+    let is_gone = |ms| state.is_gone_for(Time::from_millis(ms), Duration::from_secs(30));
+    assert_eq!([59_999, 60_000].map(is_gone), [false, true]);
+}

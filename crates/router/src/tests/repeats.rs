@@ -17,7 +17,7 @@ async fn publish(router: &RouterHandle, key: u64) -> Published {
     router.publish(with_key(router, key), router.0.clock.now()).await.unwrap()
 }
 
-async fn subscribe_on_b(pair: &Pair) -> Arc<Mailbox> {
+pub(super) async fn subscribe_on_b(pair: &Pair) -> Arc<Mailbox> {
     let mailbox = pair.b.open_mailbox(SESSION, Copies::One);
     let inactive = pair.b.subscribe(&mailbox, vec![(topic(), true)], Vec::new(), Vec::new());
     let confirmed = pair.run(pair.b.confirmed(inactive.version)).await;

@@ -212,7 +212,8 @@ async fn cut_off_node_is_listed_and_applies_removal_later() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn drained_node_is_not_listed() {
-    let nodes = Nodes::new([true; 3]).await;
+    let mut nodes = Nodes::new([true; 3]).await;
+    let (ann, bob) = (nodes.user("ann", "default"), nodes.user("bob", "default"));
     let _ = nodes.cli(2, &["drain", "--grace", "1s", "--wait"]).await.expect_code(0);
     until("c has left", async || {
         let members = nodes.cli(0, &["members", "-o", "json"]).await.expect_code(0);
@@ -225,4 +226,10 @@ async fn drained_node_is_not_listed() {
     })
     .await;
     assert!(answer.contains(r#"{"unconfirmed":[]}"#), "{answer}");
+
+    // The drained process may still lock its directory.
+    nodes.kill9(2);
+    nodes.start(2);
+    until("c applies the removal", async || nodes.status(2, &ann).await == 403).await;
+    assert_eq!(nodes.decision(2, &bob).await, 200);
 }

@@ -61,6 +61,7 @@ fn removal_refuses_earlier_tokens_and_changes_no_namespace() {
         let nowhere = || Removed::From(Vec::new());
         for (namespace, user, issued_s, now_s, expected) in [
             ("acme", "ann", Some(9), 99, Removed::From(vec!["a".into()])),
+            ("acme", "ann", None, 99, Removed::From(vec!["a".into()])),
             ("acme", "ann", Some(10), 99, nowhere()),
             ("acme", "bob", Some(9), 99, Removed::Everywhere),
             ("acme", "bob", None, 99, Removed::Everywhere),
