@@ -27,6 +27,15 @@ func TestConnectionEventsArriveInOrder(t *testing.T) {
 	}
 }
 
+func TestPatternReceivesGapDespiteHistory(t *testing.T) {
+	c := newCluster(t, 1)
+	sub, err := c.connect(0).SubscribeWith(c.ctx, SubscribeOptions{Patterns: []string{"history:*"}})
+	c.ok(err)
+	c.stop(0, syscall.SIGKILL)
+	c.start(c.nodes...)
+	c.expect(sub, "gap reconnected 0")
+}
+
 // stalledStream sends nothing until its channel closes.
 type stalledStream struct {
 	grpc.ClientStream

@@ -1,15 +1,18 @@
-"""The programs in `examples/python`, as a newcomer runs them."""
+"""The programs in `examples/python` and in the README, as a newcomer runs them."""
 
 from __future__ import annotations
 
 import contextlib
+import os
+import re
+import shlex
 import signal
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from conftest import free_port
+from conftest import REPOSITORY, free_port, wait_for
 from scenario import new_topic
 
 from waxwing_client.testing import Cluster
@@ -90,3 +93,42 @@ def test_examples_explain_a_missing_node() -> None:
         assert "connection refused" in done.stderr
         assert "waxwing dev" in done.stderr
         assert "Traceback" not in done.stderr
+
+
+def test_readme_joins_two_nodes_and_shows_alice(tmp_path: Path) -> None:
+    section = (REPOSITORY / "README.md").read_text().partition("## Examples")[2]
+    commands, code, status = re.findall(r"```\w+\n(.*?)```", section, re.S)[:3]
+    addresses = {f"127.0.0.1:{port}": f"127.0.0.1:{free_port()}" for port in (7410, 7411)}
+    environment = {name: it for name, it in os.environ.items() if not name.startswith("WAXWING")}
+    for port in "GRPC", "PEER", "HTTP":
+        environment[f"WAXWING_LISTEN_{port}"] = f"127.0.0.1:{free_port()}"
+    environment["WAXWING_NODE"] = environment["WAXWING_LISTEN_GRPC"]
+
+    with contextlib.ExitStack() as stack:
+
+        def start(*command: str) -> subprocess.Popen[str]:
+            process = subprocess.Popen(
+                command, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, text=True
+            )
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            return process
+
+        def waxwing(text: str) -> subprocess.Popen[str]:
+            words = [addresses.get(it, it) for it in shlex.split(text, comments=True) if it != "&"]
+            return start(os.environ["WAXWING_BIN"], *words[1:])
+
+        def shows(pattern: str) -> object:
+            return re.search(pattern, waxwing("waxwing status").communicate()[0], re.M)
+
+        *starts, join = commands.splitlines()
+        for text in starts:
+            waxwing(text)
+        wait_for(lambda: waxwing(join).wait() == 0, "the nodes are joined")
+        wait_for(lambda: shows(re.escape(status.splitlines()[1])), "the cluster has converged")
+        body = "".join(f"    {it}\n" for it in code.splitlines())
+        imports = "import asyncio\nfrom waxwing_client import connect\n"
+        program = f"{imports}async def main():\n{body}asyncio.run(main())"
+        alice = start(sys.executable, "-u", "-c", program)
+        assert "hello" in line(alice) or "hello" in line(alice)
+        wait_for(lambda: shows(r"^a \* +ready +\S+ +\S+ +\S+ +1 +1 "), "a has alice's presence")

@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 from scenario import new_topic, scenario, take, until
 
-from waxwing_client import Message, NoNodeError, Room, Subscription, connect
+from waxwing_client import Gap, Message, NoNodeError, Room, Subscription, connect
 from waxwing_client.testing import Cluster
 
 
@@ -44,3 +44,13 @@ async def test_client_reconnects_after_all_nodes_stopped(caplog: pytest.LogCaptu
                 assert (await next_message(room)).text == "hello"
                 assert [person.key for person in await client.who(topic)] == ["alice"]
                 assert [person.key for person in room.people] == ["alice"]
+
+
+@scenario
+async def test_pattern_receives_a_gap_despite_history() -> None:
+    with Cluster(nodes=1) as cluster:
+        async with connect(*cluster.grpc) as client:
+            events = await client.subscribe(patterns=["history:*"])
+            await asyncio.to_thread(cluster.kill, 1)
+            await asyncio.to_thread(cluster.restart, 1)
+            assert await take(events, 1) == [Gap(("history:*",), "reconnected")]

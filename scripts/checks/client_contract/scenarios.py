@@ -268,6 +268,23 @@ def given_address_is_kept(run: Run) -> None:
 
 
 @scenario
+def stored_topic_outlives_all_nodes(run: Run) -> None:
+    rule = '[[namespace.rule]]\npattern = "orders"\nhistory = "100 10m"\nstore = true\n'
+    a = node_with_key(run, "*", f'\n[[namespace]]\nname = "default"\n{rule}')
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe orders")
+    other("publish orders before 0 cluster")
+    client.expect("message orders before")
+    run.line.cut()
+    other("publish orders missed 0 cluster")
+    a.kill()
+    a.start_again()
+    a.wait_ready()
+    run.line.mend()
+    receives(client, "orders", ["before", "missed"])
+
+
+@scenario
 def long_outage_causes_a_warning(run: Run) -> None:
     (a,) = run.start("a")
     client = run.client(a)

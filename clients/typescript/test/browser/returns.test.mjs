@@ -60,6 +60,21 @@ test('lost connection without history is a gap', async (context) => {
   assert.deepEqual(room.seen.gaps, ['reconnected']);
 });
 
+test('loss while connected is a gap', async (context) => {
+  const own = await startCluster({ nodes: 2 });
+  const ann = page(own.web[0], 'ann');
+  context.after(async () => {
+    await ann.close();
+    await own.stop();
+  });
+  const room = await enter(ann, 'room:1');
+  await publish(own, 'room:1', 'from the other node');
+  await until('the message', () => room.seen.messages.length === 1);
+  await own.nodes[1].kill();
+  await until('the gap', () => room.seen.gaps.includes('member_lost'));
+  assert.deepEqual(room.seen.states, ['joined']);
+});
+
 test('page begins with the newest messages', async (context) => {
   const topic = topicOf('history');
   for (const text of numbers(1, 5)) await publish(cluster, topic, text);

@@ -28,7 +28,8 @@ test('long interruption is reported, and ends by itself', { timeout: 90_000 }, a
   // Only the publishes during the outage have the short timeout.
   client.settings.timeout = 20;
   const events = client.subscribe('history:away');
-  await events.ready;
+  const matching = client.subscribe([], { patterns: ['history:*'] });
+  await Promise.all([events.ready, matching.ready]);
   await Promise.all(cluster.nodes.map((node) => node.kill()));
   client.settings.timeout = 1;
   await assert.rejects(client.publish('history:away', 'x'), (error) =>
@@ -50,4 +51,8 @@ test('long interruption is reported, and ends by itself', { timeout: 90_000 }, a
   const [gap, ...rest] = seen;
   assert.ok(['unknown_start', 'no_answer'].includes(gap), `the nodes have lost the history: ${gap}`);
   assert.deepEqual(rest, ['back']);
+  for await (const event of matching) {
+    assert.deepEqual(event, { type: 'gap', topics: ['history:*'], reason: 'reconnected' });
+    break;
+  }
 });
