@@ -26,7 +26,7 @@ use crate::idle_timeout::IdleTimeout;
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A connection fails if no byte arrives for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// How long a ping, a move or a close may take while bytes arrive.
+/// How long a move or a close may take while bytes arrive.
 pub(crate) const FLUSH_MAX: Duration = Duration::from_secs(60);
 /// HTTP/2 flow control window of a stream.
 const STREAM_WINDOW: u32 = 4 << 20;
@@ -71,7 +71,8 @@ pub async fn channel(
 ) -> Result<Channel, tonic::transport::Error> {
     let endpoint = (endpoint.clone())
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-        .keep_alive_timeout(FLUSH_MAX)
+        // A ping can wait behind messages, so only silence ends the connection.
+        .keep_alive_timeout(IDLE)
         .keep_alive_while_idle(true);
     let Some(tls) = tls.cloned() else {
         let mut plain = HttpConnector::new();

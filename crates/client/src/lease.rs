@@ -163,6 +163,9 @@ impl Leases {
         let until = clock.now() + lease.wait;
         let mut pause = waxwing_base::backoff::Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
+            if matches!(holder, Holder::Session) && self.calls.is_session_closed() {
+                return Err(LeaseError::Client(crate::ClientError::Closed));
+            }
             let left = until.since(clock.now());
             let reply = self.calls.acquire(lease, holder, left.min(CALL_WAIT_MAX)).await;
             let reply = match reply {

@@ -45,9 +45,9 @@ pub(crate) use types::{
     TopicPosition, TopicStart, Welcome,
 };
 
-/// How long a move waits for the old node's answers before it sends the hello to the new node. A
-/// drain takes 30 s by default.
-const FENCE_MAX: Duration = Duration::from_secs(20);
+/// How long a move waits for the old node's answers before it sends the hello to the new node. The
+/// old node reads publishes for the 30 s of a drain's default grace.
+const FENCE_MAX: Duration = Duration::from_secs(30);
 /// How long a move waits until the new node has confirmed the subscriptions. The old attachment
 /// receives messages for 10 s, so this must be shorter. A node may take 8 s to find what a client
 /// has missed.

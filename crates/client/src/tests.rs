@@ -157,6 +157,36 @@ async fn publishes_wait_without_connection() {
     assert_eq!(within("an answer", confirmation).await, Err(ClientError::Closed));
 }
 
+async fn disconnected() -> Connection {
+    let hub = Hub::new();
+    let a = hub.node("a").await;
+    let connection = Connection::open(Options::new([a.address.clone()])).await.unwrap();
+    let mut node = connection.watch_node();
+    a.kill();
+    within("a disconnect", node.wait_for(Option::is_none)).await.unwrap();
+    connection
+}
+
+#[tokio::test]
+async fn publish_without_connection_waits_20_seconds() {
+    let connection = disconnected().await;
+    tokio::time::pause();
+    let mut publish = connection.publish("t", "late").into_future();
+    tokio::time::timeout(Duration::from_secs(19), &mut publish).await.unwrap_err();
+    let result = tokio::time::timeout(Duration::from_secs(2), publish).await.unwrap();
+    assert_eq!(result.unwrap_err().code(), "no_node");
+}
+
+#[tokio::test]
+async fn close_ends_the_wait_for_a_lease() {
+    let connection = disconnected().await;
+    let (leases, hour) = (connection.leases(), Duration::from_secs(3600));
+    let acquire = Acquire::new("job", Duration::from_secs(15)).wait(hour);
+    let both = async { tokio::join!(leases.hold(&acquire), connection.close()) };
+    let (held, _) = within("the end of the wait", both).await;
+    assert!(matches!(held, Err(LeaseError::Client(ClientError::Closed))), "{held:?}");
+}
+
 /// One client publishes through `b`. The other one subscribes and publishes, and moves between `a`
 /// and `b`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

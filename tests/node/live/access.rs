@@ -66,6 +66,16 @@ async fn forged_or_foreign_seal_is_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn earlier_seal_restores_its_state() {
+    let site = Site::start().await;
+    let mut page = site.open(&counter("ann")).await;
+    page.click("add").await.unwrap();
+    let earlier = json!(page.seal);
+    page.click("add").await.unwrap();
+    assert_eq!(count_with(&site, &counter("ann"), &earlier).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forged_or_foreign_token_causes_no_call() {
     const SECRET: &str = "the secret of a login service, or of another issuer";
     let site = Site::start().await;

@@ -123,6 +123,25 @@ async fn restart_of_backend_loses_no_state() {
     assert_eq!([&page.ended, &patient.ended, &viewer.ended], [&None; 3]);
 }
 
+/// The backend may have changed its data, so a second call could apply the event twice.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn click_is_not_repeated_after_backend_ends() {
+    let mut site = Site::start().await;
+    let mut page = site.open(&counter("ann")).await;
+    let held = site.database.events.write().await;
+    let open = page.start_click("add").await;
+    site.backend.until("live_event", 1).await;
+    let address = site.backend.address();
+    site.backend = serve(cluster_tests::ports::reserve_tcp(), &site.database).await;
+    // The new backend would answer a second call.
+    site.backend = serve(address, &std::sync::Arc::default()).await;
+    assert_eq!(page.outcome(&open).await.unwrap_err(), "handler_no_answer");
+    drop(held);
+    page.click("add").await.unwrap();
+    assert_eq!((count(&page), site.backend.calls("live_event").len()), (json!(1), 1));
+    assert_eq!(page.ended, None);
+}
+
 /// The events of a part wait for each other, so their time limits could add up.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn events_behind_hanging_ones_get_replies_in_time() {

@@ -282,3 +282,27 @@ async fn page_with_late_pongs_skips_versions() {
     shows(&mut slow, version).await;
     assert!(versions(&slow).len() < VERSIONS / 2, "{:?}", versions(&slow));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn page_that_polls_late_skips_versions() {
+    const VERSIONS: usize = 12;
+    let site = Site::with(&["a"], RULE, |config| {
+        config.limits.web_waiting = 32 << 10;
+        config.limits.mailbox_stall = Duration::from_secs(600);
+    })
+    .await;
+    let args = json!({ "bytes": 12 << 10 });
+    let part = json!({ "name": "Large", "args": args, "topics": ["team:7"], "shared": true });
+    let part = token(part, json!({}));
+    let (mut slow, mut fast) = (Page::poll(site.web("a")).await, site.open(&part).await);
+    assert_eq!(slow.join(&part).await, Ok(()));
+    let mut version = 0;
+    for _ in 0..VERSIONS {
+        version = site.change("team:7").await;
+        shows(&mut fast, version).await;
+    }
+    shows(&mut slow, version).await;
+    assert_eq!((&slow.html, &slow.ended), (&fast.html, &None));
+    let seen = versions(&slow);
+    assert!(seen.is_sorted() && seen.len() <= VERSIONS / 2, "{seen:?}");
+}

@@ -48,6 +48,10 @@ impl Calls {
         Err(LeaseError::NotNow(tried.join("; ")))
     }
 
+    pub(in crate::lease) fn is_session_closed(&self) -> bool {
+        self.connection_info.as_ref().is_some_and(|info| info.lock().is_closed)
+    }
+
     fn addresses(&self) -> Vec<String> {
         let last = self.last.lock().as_ref().map(|(address, _)| address.clone());
         let known = self.connection_info.as_ref().map(|at| at.lock().endpoints.clone());

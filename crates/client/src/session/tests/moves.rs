@@ -29,7 +29,7 @@ fn unanswered_fence_delays_move_for_limited_time() {
     script.handle(go_away(1, &["b:1"]));
     script.handle(Input::Connected(id(2)));
     assert_eq!(script.due(), ["2 hello token 16 epoch 1 overlap true"]);
-    assert_eq!(script.now.as_millis(), 20_000);
+    assert_eq!(script.now.as_millis(), 30_000);
 }
 
 #[test]
