@@ -191,7 +191,7 @@ impl Connection {
         self.process(input).await?;
         // The subscribers write first. That is faster for them, and slows a busy publisher down.
         let should_yield = std::mem::take(&mut self.should_yield);
-        if more || should_yield && !waxwing_scheduler::run_woken() {
+        if more || should_yield {
             waxwing_scheduler::yield_now().await;
         }
         Ok(())

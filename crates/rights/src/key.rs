@@ -2,10 +2,7 @@
 //!
 //! A key has the format `wx_ID_SECRET`. The id is public and identifies the entry. The secret has
 //! 256 random bits, so one round of SHA-256 protects it as well as a slow hash does. Authentication
-//! therefore stays fast. Each thread also keeps a few recent keys in memory, so a core dump can
-//! contain keys, as its receive buffers can.
-
-use std::cell::RefCell;
+//! therefore stays fast.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -24,15 +21,6 @@ pub const RANDOM_LEN: usize = ID_LEN + 32;
 pub const KEY_LEN_MAX: usize = 128;
 
 const HASH_PREFIX: &str = "sha256:";
-
-const MATCHED_SLOTS: usize = 16;
-
-thread_local! {
-    /// Recent keys with their hashes. It grants nothing: a caller must have the hash from a valid
-    /// entry, so a key that is revoked or has expired stops working at once.
-    static MATCHED: RefCell<[Option<(KeyHash, PaddedKey)>; MATCHED_SLOTS]> =
-        const { RefCell::new([None; MATCHED_SLOTS]) };
-}
 
 /// Hash of a key, which doesn't reveal the key.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,39 +54,9 @@ impl KeyHash {
         Some(Self(hash))
     }
 
-    /// Compares in constant time. A thread hashes a matching text once, and then remembers it.
-    pub fn matches(&self, text: &[u8]) -> bool {
-        let (slot, padded) = (usize::from(self.0[0]) % MATCHED_SLOTS, PaddedKey::of(text));
-        let is_known = |known: &[Option<(Self, PaddedKey)>; MATCHED_SLOTS]| {
-            let both = known[slot].as_ref().zip(padded.as_ref());
-            both.is_some_and(|((hash, key), padded)| hash == self && key.equals(padded))
-        };
-        if MATCHED.with_borrow(is_known) {
-            return true;
-        }
-        let matches = Self::of(text).0.ct_eq(&self.0).into();
-        if matches {
-            MATCHED.with_borrow_mut(|known| known[slot] = padded.map(|key| (*self, key)));
-        }
-        matches
-    }
-}
-
-/// The text of a key with zeros after it, and its length.
-#[derive(Clone, Copy)]
-struct PaddedKey([u8; KEY_LEN_MAX], u8);
-
-impl PaddedKey {
-    fn of(text: &[u8]) -> Option<Self> {
-        let mut padded = [0; KEY_LEN_MAX];
-        padded.get_mut(..text.len())?.copy_from_slice(text);
-        Some(Self(padded, text.len() as u8))
-    }
-
     /// Compares in constant time.
-    fn equals(&self, other: &Self) -> bool {
-        let bytes = self.0.iter().zip(&other.0);
-        bytes.fold(self.1 ^ other.1, |differs, (a, b)| differs | (a ^ b)).ct_eq(&0).into()
+    pub fn matches(&self, text: &[u8]) -> bool {
+        Self::of(text).0.ct_eq(&self.0).into()
     }
 }
 
@@ -145,18 +103,17 @@ mod tests {
     use super::{KeyHash, RANDOM_LEN, generate, id_of};
 
     #[test]
-    fn remembered_key_matches_only_its_own_hash() {
+    fn key_matches_only_its_own_hash() {
         let hash = KeyHash::of(b"wx_a_secret");
-        let mut of_same_slot = hash.bytes();
-        of_same_slot[31] ^= 1;
+        let mut similar = hash.bytes();
+        similar[31] ^= 1;
         for (hash, text, expected) in [
             (hash, &b"wx_a_secret"[..], true),
-            (hash, b"wx_a_secret", true),
             (hash, b"wx_a_secreT", false),
             (hash, b"wx_a_secret\0", false),
             (hash, b"wx_a_secre", false),
             (hash, &[b'a'; 300], false),
-            (KeyHash::from_bytes(of_same_slot), b"wx_a_secret", false),
+            (KeyHash::from_bytes(similar), b"wx_a_secret", false),
         ] {
             assert_eq!(hash.matches(text), expected, "{text:?}");
         }

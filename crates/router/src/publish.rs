@@ -591,7 +591,7 @@ impl RouterHandle {
         let count = publish.messages.len();
         let enqueued = self.0.enqueue(publish, now).await?;
         if enqueued.published.should_yield(count) {
-            waxwing_scheduler::yield_to_woken().await;
+            waxwing_scheduler::yield_now().await;
         }
         Ok(enqueued.confirmed().await)
     }

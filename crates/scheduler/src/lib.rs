@@ -33,7 +33,7 @@ use queues::{Lane, NO_NAMESPACE, RunQueues};
 use runner::Runners;
 use task::Task;
 pub use task::input_waker;
-pub use turn::{has_woken_few, is_turn_over, move_to, run_woken, yield_now, yield_to_woken};
+pub use turn::{has_woken_few, is_turn_over, move_to, yield_now};
 
 /// The scheduler of a node. Cheap to clone.
 #[derive(Clone)]

@@ -12,7 +12,7 @@ use waxwing_base::clock::Clock;
 use waxwing_base::types::{Namespace, Time};
 
 use super::queues::{Lane, NamespaceLoad, QueueId, RunQueues};
-use super::{Scheduler, has_woken_few, input_waker, move_to, run_woken, yield_now};
+use super::{Scheduler, has_woken_few, input_waker, move_to, yield_now};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -145,36 +145,6 @@ async fn only_lone_task_has_woken_few() {
         });
         (0..others).for_each(|_| drop(spawn(&scheduler, Some(&name), async {})));
         assert_eq!(task.await, Some(expected), "{others} others, {woken} woken");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn woken_tasks_run_directly_only_while_idle() {
-    // Who else is ready, the namespace and number of woken tasks, and how many of them run.
-    for (other, name, woken, expected) in [
-        (None, "a", 3, 3),
-        (None, "a", 100, 0),
-        (None, "b", 3, 0),
-        (Some("a"), "a", 3, 0),
-        (Some("b"), "a", 3, 0),
-    ] {
-        let scheduler = Scheduler::new(Clock::new());
-        let (spawner, ran) = (scheduler.clone(), Arc::new(AtomicUsize::new(0)));
-        let task = spawn(&scheduler, Some("a"), async move {
-            let wake =
-                |ran: Arc<AtomicUsize>| {
-                    drop(spawn(&spawner, Some(name), async move {
-                        ran.fetch_add(1, Ordering::Relaxed)
-                    }));
-                };
-            (0..woken).for_each(|_| wake(ran.clone()));
-            let have_all_run = run_woken();
-            wake(ran.clone());
-            (have_all_run, run_woken(), ran.load(Ordering::Relaxed))
-        });
-        drop(other.map(|other| spawn(&scheduler, Some(other), async {})));
-        let expected = (expected == woken, false, expected);
-        assert_eq!(task.await, Some(expected), "{other:?}, {woken} of {name}");
     }
 }
 

@@ -45,8 +45,6 @@ pub(super) struct Turn {
     pub(super) is_alone: bool,
     /// The task's queue, if no other task of any queue was ready.
     pub(super) only_queue: Option<QueueId>,
-    /// Whether `run_woken` is still allowed in this turn.
-    may_run_woken: bool,
 }
 
 impl Turn {
@@ -61,7 +59,6 @@ impl Turn {
             ended: Vec::new(),
             is_alone: false,
             only_queue: None,
-            may_run_woken: false,
         })
     }
 
@@ -98,8 +95,16 @@ impl<'a> Turns<'a> {
 
     /// Gives a task one turn.
     pub(super) fn run(&self, task: Arc<Task>, now: Time) {
-        self.with(|turn| (turn.began, turn.may_run_woken) = (now, true));
-        poll(task);
+        self.with(|turn| turn.began = now);
+        let continues = task.poll();
+        if let Some(namespace) = self.with(|turn| turn.moved_to.take()) {
+            task.shared.move_task(&task, &namespace, now);
+        }
+        if !continues {
+            self.with(|turn| turn.ended.push(task));
+        } else if !task.sleep() {
+            self.with(|turn| turn.woken.push_back(task));
+        }
     }
 }
 
@@ -111,20 +116,6 @@ impl Drop for Turns<'_> {
 
 fn with_turn<T>(change: impl FnOnce(&mut Turn) -> T) -> Option<T> {
     TURN.try_with(|turn| turn.borrow_mut().as_deref_mut().map(change)).ok().flatten()
-}
-
-/// Polls a task, and notes what becomes of it.
-fn poll(task: Arc<Task>) {
-    let continues = task.poll();
-    let moved = with_turn(|turn| Some((turn.moved_to.take()?, turn.began))).flatten();
-    if let Some((namespace, began)) = moved {
-        task.shared.move_task(&task, &namespace, began);
-    }
-    if !continues {
-        with_turn(|turn| turn.ended.push(task));
-    } else if !task.sleep() {
-        with_turn(|turn| turn.woken.push_back(task));
-    }
 }
 
 /// Passes a woken task to the runner of this thread. Returns the task if there is none.
@@ -170,32 +161,4 @@ pub async fn yield_now() {
         Poll::Pending
     })
     .await;
-}
-
-/// Polls the tasks that the caller has woken, and those that they wake, within the caller's turn.
-/// That costs less than a yield and a second turn. The caller must hold no lock.
-///
-/// Returns false if none was woken, or if some still wait: the node is busy, they are many, the
-/// caller has just moved, or this is the turn's second call.
-pub fn run_woken() -> bool {
-    let begin = |turn: &mut Turn| {
-        let may_run = std::mem::take(&mut turn.may_run_woken) && turn.moved_to.is_none();
-        if may_run { turn.take_woken() } else { None }
-    };
-    let Some(first) = with_turn(begin).flatten() else { return false };
-    poll(first);
-    for _ in 1..DIRECT_MAX {
-        let is_done = |turn: &Turn| turn.woken.is_empty() || turn.is_over();
-        let next = with_turn(|turn| if is_done(turn) { None } else { turn.take_woken() });
-        let Some(task) = next.flatten() else { break };
-        poll(task);
-    }
-    with_turn(|turn| turn.woken.is_empty()).unwrap_or(false)
-}
-
-/// Continues after the tasks that the caller has woken.
-pub async fn yield_to_woken() {
-    if !run_woken() {
-        yield_now().await;
-    }
 }

@@ -2,13 +2,11 @@
 //!
 //! Invariant: a client that doesn't read its responses is disconnected.
 
-use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use waxwing_runtime::net::{Guard as _, StallGuard};
 use waxwing_runtime::tls::client_socket::Io;
@@ -20,59 +18,11 @@ const READ_BYTES: usize = 4096;
 pub(super) struct HttpIo {
     pub(super) io: Io,
     stall: StallGuard,
-    /// Bytes that hyper reads before those of the socket.
-    pub(super) unread: Bytes,
 }
 
 impl HttpIo {
     pub(super) fn new(io: Io, stall: Duration) -> Self {
-        Self { io, stall: StallGuard::new(stall), unread: Bytes::new() }
-    }
-
-    /// Reads once. An empty result means the end of the stream.
-    pub(super) fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Bytes>> {
-        self.poll_receive(cx, READ_BYTES, Bytes::copy_from_slice)
-    }
-
-    /// Returns if the client closes the connection. If it sends bytes, they become `unread`.
-    pub(super) async fn closed(&mut self) {
-        self.unread = poll_fn(|cx| self.poll_bytes(cx)).await.unwrap_or_default();
-        if !self.unread.is_empty() {
-            std::future::pending().await
-        }
-    }
-
-    /// Reads once, and passes at most `most` bytes to `take`.
-    fn poll_receive<T>(
-        &mut self,
-        cx: &mut Context<'_>,
-        most: usize,
-        take: impl FnOnce(&[u8]) -> T,
-    ) -> Poll<io::Result<T>> {
-        self.stall.hold_input(cx, 0)?;
-        loop {
-            ready!(self.io.poll_read_ready(cx))?;
-            let mut bytes = [0; READ_BYTES];
-            match self.io.receive(&mut bytes[..most.min(READ_BYTES)]) {
-                (Some(read), _) => {
-                    let taken = take(&bytes[..read]);
-                    return Poll::Ready(self.stall.hold_input(cx, read).map(|()| taken));
-                }
-                (None, Err(error)) if is_temporary(&error) => {}
-                (None, Err(error)) => return Poll::Ready(Err(error)),
-                (None, Ok(())) => {}
-            }
-        }
-    }
-
-    pub(super) async fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
-        while !bytes.is_empty() {
-            match poll_fn(|cx| Pin::new(&mut *self).poll_write(cx, bytes)).await? {
-                0 => return Err(io::ErrorKind::WriteZero.into()),
-                written => bytes = &bytes[written..],
-            }
-        }
-        poll_fn(|cx| Pin::new(&mut *self).poll_flush(cx)).await
+        Self { io, stall: StallGuard::new(stall) }
     }
 
     /// Waits until the socket accepts bytes.
@@ -90,12 +40,23 @@ impl Read for HttpIo {
         mut buf: ReadBufCursor<'_>,
     ) -> Poll<io::Result<()>> {
         let most = buf.remaining();
-        if most == 0 || !self.unread.is_empty() {
-            let len = most.min(self.unread.len());
-            buf.put_slice(&self.unread.split_to(len));
+        if most == 0 {
             return Poll::Ready(Ok(()));
         }
-        self.poll_receive(cx, most, |bytes| buf.put_slice(bytes))
+        self.stall.hold_input(cx, 0)?;
+        loop {
+            ready!(self.io.poll_read_ready(cx))?;
+            let mut bytes = [0; READ_BYTES];
+            match self.io.receive(&mut bytes[..most.min(READ_BYTES)]) {
+                (Some(read), _) => {
+                    buf.put_slice(&bytes[..read]);
+                    return Poll::Ready(self.stall.hold_input(cx, read));
+                }
+                (None, Err(error)) if is_temporary(&error) => {}
+                (None, Err(error)) => return Poll::Ready(Err(error)),
+                (None, Ok(())) => {}
+            }
+        }
     }
 }
 

@@ -11,7 +11,6 @@
 
 mod proxy;
 mod spare;
-mod upgrade_head;
 
 use std::convert::Infallible;
 use std::fmt;
@@ -24,7 +23,6 @@ use std::task::Poll;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::response::Response;
 use futures_util::FutureExt as _;
 use futures_util::future::OptionFuture;
 use hyper::body::Incoming;
@@ -88,17 +86,13 @@ impl Peer {
         *self.upgrade.lock() = Some(Upgrade(upgrade, serve));
     }
 
-    fn take_upgrade(&self) -> Option<Upgrade> {
-        self.upgrade.lock().take()
-    }
-
     /// Call this when hyper's connection has ended.
     fn finish_upgrade(self: &Arc<Self>) -> Option<()> {
-        let Upgrade(mut upgrade, serve) = self.take_upgrade()?;
+        let Upgrade(mut upgrade, serve) = self.upgrade.lock().take()?;
         // An error means that the connection was lost before the response.
         let upgraded = unconstrained(&mut upgrade).now_or_never()?.ok()?;
         let parts = upgraded.downcast::<HttpIo>().ok()?;
-        serve(self.clone(), parts.io.io, &[parts.read_buf, parts.io.unread].concat());
+        serve(self.clone(), parts.io.io, &parts.read_buf);
         Some(())
     }
 }
@@ -181,60 +175,24 @@ async fn serve(
             return;
         }
     };
-    let (mut io, opened_at) = (HttpIo::new(io, limits.idle), shared.deps.clock.now());
-    // A head that is longer than one read goes to hyper.
-    let first = poll_fn(|cx| io.poll_bytes(cx));
-    let first = tokio::select! {
-        biased;
-        first = within(limits.handshake, first) => first,
-        () = shared.deps.broker.departure() => None,
-    };
-    let Some(Ok(mut first)) = first else { return };
-    let mut refusal = None;
-    if let Some((request, len)) = spare.is_none().then(|| upgrade_head::parse(&first)).flatten() {
-        // A refusal waits for some seconds.
-        let response = tokio::select! {
-            biased;
-            response = respond::respond(&shared, &peer, request) => response,
-            () = io.closed() => return,
-            () = shutdown.cancelled() => return,
-        };
-        if !io.unread.is_empty() {
-            first = [first, std::mem::take(&mut io.unread)].concat().into();
-        }
-        if let Some(Upgrade(_, serve)) = peer.take_upgrade() {
-            if io.send(&upgrade_head::response(response.headers())).await.is_ok() {
-                serve(peer, io.io, &first[len..]);
-            }
-            return;
-        }
-        refusal = Some(response);
-    }
-    io.unread = first;
-    let time_left = limits.handshake.saturating_sub(shared.deps.clock.now() - opened_at);
-    // Boxed, so that a plain upgrade reserves no memory for hyper.
-    boxed(|| serve_http(&shared, (io, &peer), refusal, time_left, spare, shutdown)).await;
+    let io = HttpIo::new(io, limits.idle);
+    // Boxed, so that a connection reserves no memory for hyper during its handshake.
+    boxed(|| serve_http(&shared, io, &peer, spare, shutdown)).await;
 }
 
-/// Serves HTTP with hyper. `first_response` answers the first request, which must arrive within
-/// `time_left`.
+/// Serves HTTP until the connection ends or becomes a WebSocket.
 async fn serve_http(
     shared: &Arc<WebInner>,
-    (io, peer): (HttpIo, &Arc<Peer>),
-    first_response: Option<Response>,
-    time_left: Duration,
+    io: HttpIo,
+    peer: &Arc<Peer>,
     spare: Option<&SparePlace>,
     shutdown: Shutdown,
 ) {
-    let (limits, from) = (shared.deps.limits.get(), peer.address);
-    let (requested, first_response) = (Notify::new(), Mutex::new(first_response));
+    let (limits, from, requested) = (shared.deps.limits.get(), peer.address, Notify::new());
     let service = service_fn(|request: hyper::Request<Incoming>| {
         requested.notify_one();
-        let (shared, peer, ready) = (shared.clone(), peer.clone(), first_response.lock().take());
+        let (shared, peer) = (shared.clone(), peer.clone());
         async move {
-            if let Some(response) = ready {
-                return Ok(response);
-            }
             let request = request.map(Body::new);
             if spare.is_some_and(|it| !it.admits(&shared, &request)) {
                 return Ok(Box::pin(spare::refuse(&shared, from, request)).await);
@@ -255,7 +213,7 @@ async fn serve_http(
     let ended = tokio::select! {
         biased;
         ended = connection.as_mut() => ended,
-        Err(_) = tokio::time::timeout(time_left, requested.notified()) => return,
+        Err(_) = tokio::time::timeout(limits.handshake, requested.notified()) => return,
         () = shared.deps.broker.departure() => {
             // The connection ends after its current response.
             connection.as_mut().graceful_shutdown();

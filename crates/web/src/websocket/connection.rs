@@ -127,8 +127,7 @@ impl<C: SocketClient> Connection<C> {
             if self.has_messages { self.handle() } else { self.read() }?;
             self.poll_client(cx)?;
             // Other clients receive an event sooner if they are written to before its sender.
-            if !has_waiting && waxwing_scheduler::has_woken_few() && !waxwing_scheduler::run_woken()
-            {
+            if !has_waiting && waxwing_scheduler::has_woken_few() {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
