@@ -23,7 +23,9 @@ pub enum PartError {
          waxwing.app.toml, and give the app a handler"
     )]
     Off,
-    #[error("the parts of a page must belong to one user and one namespace; reload the page")]
+    #[error(
+        "the parts on one connection must belong to one user and one namespace; reload the page"
+    )]
     OtherUser,
     #[error("the state has {len} bytes, and the limit live_state is {max}; store less in it")]
     StateTooLarge { len: usize, max: usize },
