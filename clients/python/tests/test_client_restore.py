@@ -8,14 +8,12 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from conftest import PausedTime
 from scenario import scenario, until
 
 from waxwing_client import _proto as pb
 from waxwing_client import connect
-from waxwing_client.errors import NoNodeError
 from waxwing_client.events import Joined
-from waxwing_client.session import calls, presences
+from waxwing_client.session import presences
 from waxwing_client.session.attachment import Attachment
 from waxwing_client.session.presences import Name
 from waxwing_client.session.session import Session
@@ -124,21 +122,3 @@ async def test_each_request_fails_at_its_own_deadline() -> None:
 
 def test_calls_have_20_seconds_by_default() -> None:
     assert connect(ADDRESS)._session.settings.timeout == 20
-
-
-@scenario
-async def test_all_nodes_of_a_call_share_its_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
-    clock, tries = PausedTime(), []
-
-    async def time_out(_: object, address: str, *arguments: Any) -> None:
-        tries.append((address[-1], arguments[-1]))
-        clock.sleep(arguments[-1])
-        raise NoNodeError("no answer in time", code="no_node")
-
-    monkeypatch.setattr(calls, "time", clock)
-    monkeypatch.setattr(calls.Calls, "_call_node", time_out)
-    client = connect("127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", timeout=15)
-    for _ in range(2):
-        with pytest.raises(NoNodeError):
-            await client._calls.who(pb.ListRequest())
-    assert tries == [("1", 10), ("2", 5), ("3", 10), ("1", 5)]

@@ -26,6 +26,8 @@ use crate::idle_timeout::IdleTimeout;
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A connection fails if no byte arrives for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// A ping can wait behind messages, so in practice only silence ends a connection.
+const PING_MAX: Duration = Duration::from_secs(3600);
 /// How long a move or a close may take while bytes arrive.
 pub(crate) const FLUSH_MAX: Duration = Duration::from_secs(60);
 /// HTTP/2 flow control window of a stream.
@@ -71,8 +73,7 @@ pub async fn channel(
 ) -> Result<Channel, tonic::transport::Error> {
     let endpoint = (endpoint.clone())
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-        // A ping can wait behind messages, so only silence ends the connection.
-        .keep_alive_timeout(IDLE)
+        .keep_alive_timeout(PING_MAX)
         .keep_alive_while_idle(true);
     let Some(tls) = tls.cloned() else {
         let mut plain = HttpConnector::new();

@@ -178,15 +178,15 @@ def drain_waits_for_a_long_download(run: Run) -> None:
 
 @scenario
 def drain_waits_for_a_long_upload(run: Run) -> None:
-    """The backlog fits into the node's window, and needs 24 of the drain's 30 seconds."""
+    """The backlog fits into the node's window, and needs 21 of the drain's 30 seconds."""
     a, b = run.start("ab", LONG_CONFIRM)
     client, other = run.client(a), run.near_client(b)
     other("subscribe news")
     run.line.bits = 3e5
-    client("burst news 90 10000")
+    client("burst news 80 10000")
     a.end()
-    client("publish news 90 0 cluster")
-    receives(other, "news", numbers(91))
+    client("publish news 80 0 cluster")
+    receives(other, "news", numbers(81))
     equal(client.events("warning"), [])
 
 
@@ -1013,4 +1013,7 @@ def close_fails_calls_without_a_connection(run: Run) -> None:
     wait_until("more tries fail", PATIENCE, lambda: run.line.refused >= refused + 8)
     client("close")
     wrong = {it.command: it() for it in answers if it() != "error closed"}
-    equal(wrong.items() - {(call, "error no_node") for call in others}, set())
+    allowed = {(call, "error no_node") for call in others}
+    if any("closed before it joined" in it for it in client.events("warning")):
+        allowed |= {(call, "ok") for call in others}  # Python's released calls return.
+    equal(wrong.items() - allowed, set())

@@ -10,8 +10,6 @@ import type { DeepPartial } from './wire.js';
  * RESOURCE_EXHAUSTED, FAILED_PRECONDITION and UNAUTHENTICATED.
  */
 const FINAL: unknown[] = [3, 5, 7, 8, 9, 16];
-/** No further node is tried with fewer milliseconds. */
-const TRY_MIN = 50;
 
 /**
  * Calls that need no session. They use the connection of the session. If its node does not answer,
@@ -29,22 +27,12 @@ export class Nodes {
     private readonly session: Session,
   ) {}
 
-  /** Like `call`, within the client's timeout for all nodes together. */
-  callInTime<Name extends keyof Calls>(name: Name, request: DeepPartial<Calls[Name][0]>): Promise<Calls[Name][1]> {
-    const milliseconds = this.settings.timeout * 1000;
-    return this.call(name, request, milliseconds, 0, performance.now() + milliseconds);
-  }
-
-  /**
-   * `milliseconds` is the time limit of one node, and `end` that of all, by `performance.now()`. The
-   * first `skipped` nodes come last.
-   */
+  /** `milliseconds` is the time limit of one node. The first `skipped` nodes come last. */
   async call<Name extends keyof Calls>(
     name: Name,
     request: DeepPartial<Calls[Name][0]>,
     milliseconds: number,
     skipped = 0,
-    end = Infinity,
   ): Promise<Calls[Name][1]> {
     let failure: unknown = new WaxwingError('closed', 'the client is closed');
     const addresses = [...new Set([...(this.last ? [this.last] : []), ...this.session.addresses()])];
@@ -53,7 +41,7 @@ export class Nodes {
       if (this.isClosed) break;
       const connection = this.connection(address);
       try {
-        const answer = await connection.call(name, request, Math.min(milliseconds, end - performance.now()));
+        const answer = await connection.call(name, request, milliseconds);
         this.last = this.others.has(address) ? address : undefined;
         for (const other of this.others.keys()) if (!addresses.includes(other)) this.closeOther(other);
         return answer;
@@ -61,7 +49,6 @@ export class Nodes {
         failure = error;
         if (FINAL.includes((error as StatusError).status)) break;
         if (this.others.get(address) === connection) this.closeOther(address);
-        if (end - performance.now() < TRY_MIN) break;
       }
     }
     throw callError(failure);

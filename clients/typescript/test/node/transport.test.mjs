@@ -100,11 +100,11 @@ test('call without an answer times out', async (t) => {
   await assert.rejects(within(10, call), { code: 'timeout' });
 });
 
-test('all nodes of a call share its timeout', async (t) => {
+test('call tries the next node after a timeout', async (t) => {
   const addresses = [await serve(t, () => {}), await serve(t, (it) => answer(it, EMPTY, OK))].map((it) => `127.0.0.1:${it}`);
-  const nodes = new Nodes({ ...settings, timeout: 0.05 }, { addresses: () => addresses, connection() {} });
+  const nodes = new Nodes(settings, { addresses: () => addresses, connection() {} });
   t.after(() => nodes.close());
-  await assert.rejects(within(10, nodes.callInTime('list', {})), { code: 'timeout' });
+  assert.deepEqual((await within(10, nodes.call('list', {}, 2000))).entries, []);
 });
 
 test('calls have 20 s by default', () => {

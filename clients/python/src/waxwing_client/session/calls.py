@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import math
 import time
 from collections.abc import Coroutine
 from dataclasses import dataclass
@@ -72,28 +71,22 @@ class Calls:
         end = time.monotonic() + self._session.settings.timeout
         while True:
             try:
-                return (await self.call(method, request, answer, _ANSWER_MAX, end=end))[0]
+                left = max(0.1, end - time.monotonic())
+                return (await self.call(method, request, answer, min(_ANSWER_MAX, left)))[0]
             except NoNodeError:
                 if time.monotonic() >= end:
                     raise
             await asyncio.sleep(0.2)
 
     async def call(
-        self,
-        method: str,
-        request: Message,
-        answer: type[Answer],
-        seconds: float,
-        skipped: int = 0,
-        end: float = math.inf,
+        self, method: str, request: Message, answer: type[Answer], seconds: float, skipped: int = 0
     ) -> tuple[Answer, float]:
         """Try each node once. Return the answer, and the `boot_time` when its request was sent.
 
-        Each node has `seconds`, and all have until `end`, by `time.monotonic`. The first `skipped`
-        nodes come last. Raise NoNodeError if another try may succeed, and otherwise another
-        WaxwingError.
+        The first `skipped` nodes come last. Raise NoNodeError if another try may succeed, and
+        otherwise another WaxwingError.
         """
-        call = partial(self.call, method, request, answer, seconds, skipped, end)
+        call = partial(self.call, method, request, answer, seconds, skipped)
         if there := self._session.hand_over(call):
             return await there
         self._session.check_caller()
@@ -103,13 +96,8 @@ class Calls:
         for address in addresses[first:] + addresses[:first]:
             if self._is_closed:
                 raise WaxwingError("the client is closed", code="closed")
-            left = end - time.monotonic()
-            if failures and left <= 0:
-                self._last = address  # A silent node must not use up the time of each call.
-                break
             try:
-                limit = min(seconds, max(0.1, left))
-                return await self._call_node(address, method, request, answer, limit)
+                return await self._call_node(address, method, request, answer, seconds)
             except aio.AioRpcError as error:
                 failure = status_error(error)
                 if error.code() in _FINAL or failure.code in _FINAL_CODES:

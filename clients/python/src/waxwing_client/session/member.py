@@ -94,7 +94,8 @@ class Member:
         if self._error and not self._stream:
             raise self._error
         if self.is_client_closing and not self._stream:
-            raise WaxwingError("the client is closed", code="closed")
+            self.is_client_closing = False
+            log.warning("group %s: the client has closed before it joined", self.group)
 
     async def get(self) -> Delivery | None:
         """Return the next event, or None after the last one. Then call `finish`."""
