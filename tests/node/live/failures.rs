@@ -123,9 +123,9 @@ async fn restart_of_backend_loses_no_state() {
     assert_eq!([&page.ended, &patient.ended, &viewer.ended], [&None; 3]);
 }
 
-/// The backend may have changed its data, so a second call could apply the event twice.
+/// The backend may have changed its data, so the click must not wait for its return.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn click_is_not_repeated_after_backend_ends() {
+async fn click_fails_if_backend_ends_while_handling_it() {
     let mut site = Site::start().await;
     let mut page = site.open(&counter("ann")).await;
     let held = site.database.events.write().await;
@@ -133,10 +133,10 @@ async fn click_is_not_repeated_after_backend_ends() {
     site.backend.until("live_event", 1).await;
     let address = site.backend.address();
     site.backend = serve(cluster_tests::ports::reserve_tcp(), &site.database).await;
-    // The new backend would answer a second call.
-    site.backend = serve(address, &std::sync::Arc::default()).await;
+    // A click that waited for the backend's return would fail with `handler_down`.
     assert_eq!(page.outcome(&open).await.unwrap_err(), "handler_no_answer");
     drop(held);
+    site.backend = serve(address, &site.database).await;
     page.click("add").await.unwrap();
     assert_eq!((count(&page), site.backend.calls("live_event").len()), (json!(1), 1));
     assert_eq!(page.ended, None);

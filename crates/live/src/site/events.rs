@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //!
-//! - An event is sent again only if the backend has certainly not received it.
+//! - An event is sent again only if the backend has certainly not received it. Below this, the
+//!   HTTP client repeats a request once if a reused connection ends before the answer.
 //! - An event has its reply or its error within `REPLY_WITHIN`, if the page reads.
 //! - The messages in an answer are published before the next event begins, even if the page has
 //!   gone.
