@@ -121,10 +121,9 @@ def test_readme_joins_two_nodes_and_shows_alice(tmp_path: Path) -> None:
         def shows(pattern: str) -> object:
             return re.search(pattern, waxwing("waxwing status").communicate()[0], re.M)
 
-        *starts, join = commands.splitlines()
-        for text in starts:
-            waxwing(text)
-        wait_for(lambda: waxwing(join).wait() == 0, "the nodes are joined")
+        for text in commands.replace(" && ", "\n").splitlines():
+            process = waxwing(text)
+            assert text.endswith("&") or process.wait() == 0, text
         wait_for(lambda: shows(re.escape(status.splitlines()[1])), "the cluster has converged")
         body = "".join(f"    {it}\n" for it in code.splitlines())
         imports = "import asyncio\nfrom waxwing_client import connect\n"
