@@ -17,8 +17,8 @@ Prepares the release of the current commit, with the version in Cargo.toml.
 
 Usage: cargo xtask release
 
-The command runs `cargo xtask ci --full`, `cargo xtask bench instructions`, and 2,000 simulations of
-history with fresh seeds. It then dates the entry in CHANGELOG.md, adds the version to
+The command runs 2,000 simulations of history with fresh seeds, `cargo xtask ci --full`, and
+`cargo xtask bench instructions`. It then dates the entry in CHANGELOG.md, adds the version to
 docs/upgrading.md, and records files in testdata for the tests of later versions. It commits and
 publishes nothing. testdata/released/README.md has all steps of a release.
 ";
@@ -39,9 +39,10 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     }
     let commit = clean_commit()?;
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
+    // Only this check runs cases that nobody has tried, so it is the most likely to fail.
+    command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
     ci::ci(&["--full"])?;
     command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
-    command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
     if clean_commit()? != commit {
         return Err(Error::other("the commit changed during the checks; run the command again"));
     }
