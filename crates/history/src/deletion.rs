@@ -103,7 +103,11 @@ impl HistoryService {
         let upto = history.own.lock().upto();
         let copied = tokio::time::timeout(self.copy_limit(), history.acks.acknowledged(upto));
         let (copied, is_stored) = tokio::join!(copied, self.storing.flush());
-        is_stored && (copied.unwrap_or_default() || history.acks.get() == SecondCopy::Alone)
+        // A node can be without a keeper while its former one drains. That copy no longer follows.
+        let members = self.membership.members();
+        let has_no_copy = history.acks.get() == SecondCopy::Alone
+            && members.live_peers().all(|it| it.state == MemberState::Joining);
+        is_stored && (copied.unwrap_or_default() || has_no_copy)
     }
 
     /// Members that are silent, and may come back with their logs. Also nodes that have just ended:

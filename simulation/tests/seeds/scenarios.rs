@@ -350,4 +350,43 @@ scenarios! {
         join ann n2 log:0
         heal n0
         expect ann alone",
+
+    /// n2 has replaced n1 as the keeper, but n1 has stored its copy without knowing that.
+    later_copy_counts_although_it_is_restored_last: "
+        nodes 3 with disks
+        publish n0 log:0 paid
+        hold n0 n1
+        hold n1 n2
+        wait 6000
+        kill n0
+        wait 6000
+        kill n1 n2
+        release n0 n1
+        release n1 n2
+        start n1
+        wait 8000
+        start n2
+        recover 2
+        read n1 log:0 paid
+        read n2 log:0 paid",
+
+    /// n2 begins to drain while it becomes the keeper, so its copy no longer follows the log.
+    deletion_reaches_copy_of_former_keeper: "
+        nodes 3 with disks
+        join bob n1 other
+        join cy n2 other
+        publish n0 log:0 paid
+        publish n0 log:0 secret
+        signal n1
+        wait 70
+        signal n2
+        wait 300
+        delete n0 log:0 secret
+        wait 1000
+        kill n0
+        wait 6000
+        kill n1 n2
+        start n0 n1 n2
+        recover 3
+        read n0 log:0 paid",
 }

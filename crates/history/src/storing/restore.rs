@@ -5,6 +5,7 @@
 //! - A copy in the memory of a peer comes first, because it also has the topics without `store`.
 //!   It receives the stored messages behind its end if one of them may be confirmed. Otherwise they
 //!   are dropped with their keys, so that a repeat reaches the clients that have passed them.
+//! - A stored log replaces a copy of an earlier generation.
 //! - Clients learn of a loss while a start of the roster has no log. A log with an invalid row is
 //!   left out.
 
@@ -223,6 +224,8 @@ impl HistoryService {
     ) -> Result<(), String> {
         let storing = &self.storing;
         let (heard, held) = peers.counting(start);
+        // The peers have missed a change of the keeper, so their copy can lack confirmed messages.
+        let held = held.filter(|_| header.generation <= heard);
         let is_live =
             peers.logs.iter().any(|(_, log)| log.start == start && log.generation.is_none());
         let is_outdated = header.ended_ms.is_some() && header.generation < heard;
