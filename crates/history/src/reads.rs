@@ -157,11 +157,14 @@ impl HistoryService {
                 let next: Vec<&Group> = groups.iter().take(TOPICS_MAX).collect();
                 let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
                 let unread = Arc::new(self.registry.history().progress.lock().unread());
+                // The read leaves out the nodes that return during it.
+                let was_cut_off = self.cut_off_since().is_some();
                 let LogAnswers { topics, heard, is_incomplete } = self.read_topics(&next).await;
                 // Mailboxes with ceilings must fall behind before `grant_receipts` adds receipts
                 // above them.
                 self.note_returns();
-                let (heard, is_cut_off) = (Arc::new(heard), self.cut_off_since().is_some());
+                let is_cut_off = was_cut_off || self.cut_off_since().is_some();
+                let heard = Arc::new(heard);
                 for parts in topics {
                     let Some(group) = groups.pop_front() else { break };
                     let (heard, recent, unread) = (heard.clone(), recent.clone(), unread.clone());

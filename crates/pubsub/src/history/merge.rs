@@ -188,6 +188,10 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let logs = || found.iter().filter_map(|(_, evidence)| evidence.log());
     let oldest_ms = LazyCell::new(|| oldest_wanted_ms(logs(), &wanted.since));
     losses.extend(found.iter().filter_map(|(start, it)| reader.missing(*start, it, || *oldest_ms)));
+    let has_keys = || logs().flat_map(|log| &log.items.batches).any(|it| it.once().is_some());
+    if found.iter().any(|(start, it)| reader.lacks_keys(*start, it)) && has_keys() {
+        losses.push(Loss::NoAnswer);
+    }
     let sources = found.into_iter().filter_map(|(start, evidence)| reader.source(start, evidence));
     let (mut sources, evictions): (Vec<Source>, Vec<_>) = sources.unzip();
     losses.extend(evictions.into_iter().flatten());

@@ -104,6 +104,15 @@ impl Reader<'_> {
         is_lost.then_some(if may_answer { Loss::NoAnswer } else { Loss::UnknownStart })
     }
 
+    /// Whether the client has messages of a start whose node has just failed to answer. Only that
+    /// log or its copy shows whether a batch of another log repeats one of them.
+    pub(super) fn lacks_keys(&self, start: Start, evidence: &Evidence) -> bool {
+        matches!(evidence, Evidence::Silent)
+            && self.answers.is_incomplete
+            && self.answers.unread.contains(&start)
+            && self.numbers(start).0 > Some(0)
+    }
+
     /// What the client misses of the start, and whether the log has evicted some of it. `None` if
     /// the client's position does not need the start.
     pub(super) fn source(

@@ -9,6 +9,7 @@ use waxwing_base::types::{Time, Topic};
 use super::*;
 use crate::history::log::tests::{batch, log_of_values, numbers, origin, topic};
 use crate::history::log::{Deletion, Log};
+use crate::once::OnceKey;
 
 const KEEPS_ALL: u32 = 1_000;
 
@@ -357,6 +358,22 @@ fn log_of_a_lost_node_is_not_gone() {
         merge(answers, &ReadRange { since, upto, most: u32::MAX }).loss
     };
     assert_eq!([true, false].map(loss), [Some(Loss::NoAnswer), Some(Loss::UnknownStart)]);
+}
+
+/// The client has all messages of a node that has just died. Its copy has not answered yet.
+#[test]
+fn possible_repeat_waits_for_the_keys_of_a_silent_log() {
+    let loss = |key| {
+        let [mut silent, mut other] = [1, 2].map(|incarnation| model(incarnation, [10, 20, 30]));
+        silent.case.holder = Holder::SilentNode;
+        other.batches[2].set_key(key, None);
+        let since = Since::Position(position([(silent.start, 3), (other.start, 2)]));
+        let mut answers = Answers { unread: Arc::new([silent.start].into()), ..Answers::default() };
+        [&silent, &other].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+        let upto = Some(position([(silent.start, 3), (other.start, 3)]));
+        merge(answers, &ReadRange { since, upto, most: u32::MAX }).loss
+    };
+    assert_eq!([OnceKey::from_bits(1), None].map(loss), [Some(Loss::NoAnswer), None]);
 }
 
 /// The reader's node has received a third message of a start, which the copy lacks.
