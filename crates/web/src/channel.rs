@@ -222,7 +222,7 @@ pub(super) fn wire_name(form: WebForm, topic: &str) -> String {
 }
 
 /// The name of our topic for a name on the wire.
-pub(super) fn topic_of(wire_name: &str) -> &str {
+pub(crate) fn topic_of(wire_name: &str) -> &str {
     wire_name.strip_prefix(REALTIME_PREFIX).unwrap_or(wire_name)
 }
 

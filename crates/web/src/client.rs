@@ -15,6 +15,7 @@
 //! Invariants:
 //!
 //! - The joins of a topic start in the order in which they arrive, and so do events.
+//! - A leave, a join or a token takes effect after the earlier events of its channel.
 //! - A slow handler delays only the joins and events that it receives.
 //! - A client without channels has no session. An idle client has no futures and no queues.
 //! - The end of a session is not the end of the connection, unless an operator or the node ends it.
@@ -155,6 +156,8 @@ struct Work {
     subscribing: Vec<Box<str>>,
     events: VecDeque<PublishStep>,
     is_publishing: bool,
+    /// Messages that must not overtake `events`, and the later messages of their channels.
+    behind_events: Vec<ClientMessage>,
     /// Number of events in `running` that handlers have not answered.
     handler_events: usize,
     /// The mailbox has no room for answers.
@@ -244,6 +247,9 @@ impl Client {
     /// Carries out the steps of a message. Never waits: events, joins and refusals continue in
     /// `poll_progress`.
     pub(super) fn receive(&mut self, message: ClientMessage) {
+        if self.must_follow_events(&message) {
+            return self.work().behind_events.push(message);
+        }
         // A client that leaves this node joins again on another one.
         if self.is_leaving() && &*message.event == "phx_join" {
             return;
@@ -323,7 +329,7 @@ impl Client {
         let has_place = self.work.as_ref().is_none_or(|work| {
             // A client with a slow handler can still send heartbeats and other events.
             let running = work.running.len() - work.handler_events;
-            let pending = running + work.joins.len() + work.events.len();
+            let pending = running + work.joins.len() + work.events.len() + work.behind_events.len();
             !work.is_full && pending < self.shared.deps.limits.get().web_channels + PENDING_MAX
         });
         has_place && self.output.len() < OUTPUT_MAX
@@ -438,6 +444,7 @@ impl Client {
         self.start_joins();
         self.start_parts();
         self.handle_held();
+        self.receive_behind_events();
         self.publish_next();
     }
 

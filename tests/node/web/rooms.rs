@@ -13,10 +13,23 @@ use waxwing_node::NodeHandle;
 
 use super::{backend, config, start, token};
 
+/// So many rounds of large events are more than the buffers of the operating system hold.
+const ROUNDS: usize = 100;
+
 async fn member(node: &NodeHandle) -> Browser {
     let mut browser = Browser::connect(node, &token("ann")).await;
     browser.join("room").await;
     browser
+}
+
+/// A member with a small receive buffer.
+async fn slow_member(node: &NodeHandle) -> Browser {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(16 << 10).unwrap();
+    let io = socket.connect(node.bound().web.unwrap()).await.unwrap();
+    let mut slow = Browser::connect_over(io, &token("bob")).await;
+    slow.join("room").await;
+    slow
 }
 
 /// The `ref` of the event is `n`.
@@ -79,6 +92,28 @@ async fn events_of_one_read_keep_order_and_replies() {
     }
 }
 
+/// The events wait while the queue of a page that reads nothing fills.
+#[tokio::test]
+async fn leave_and_join_follow_earlier_events() {
+    const EVENTS: usize = 8;
+    let payload = json!({ "text": "x".repeat(9 << 10) });
+    for (join_ref, name) in [("1", "phx_leave"), ("2", "phx_join")] {
+        let node = start(|_| ()).await;
+        let _slow = slow_member(&node).await;
+        for _ in 0..ROUNDS {
+            let mut sender = member(&node).await;
+            let last = json!([join_ref, EVENTS.to_string(), "room", name, {}]).to_string();
+            let events = (0..EVENTS).map(|n| event("moved", n, &payload));
+            sender.send_all(events.chain([last.into()])).await;
+            for n in 0..=EVENTS {
+                let reply = sender.json().await;
+                let expected = (&json!(n.to_string()), &json!("ok"));
+                assert_eq!((&reply[1], &reply[4]["status"]), expected, "with {name}");
+            }
+        }
+    }
+}
+
 #[tokio::test]
 async fn event_directly_before_a_close_arrives() {
     let node = start(|_| ()).await;
@@ -97,18 +132,12 @@ async fn burst_above_limit_reaches_pages_that_read() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_page_in_busy_room_loses_alone() {
-    // More than the buffers of the operating system hold.
-    const ROUNDS: usize = 100;
     let node = start(|config| {
         config.limits.mailbox_stall = Duration::from_secs(600);
         (config.limits.web_events, config.limits.web_bytes) = (100_000, 1 << 30);
     })
     .await;
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.set_recv_buffer_size(16 << 10).unwrap();
-    let io = socket.connect(node.bound().web.unwrap()).await.unwrap();
-    let mut slow = Browser::connect_over(io, &token("bob")).await;
-    slow.join("room").await;
+    let mut slow = slow_member(&node).await;
     let mut pages = join_all((0..4).map(|_| member(&node))).await;
     for round in 0..ROUNDS {
         assert_eq!(all_send(&mut pages, 4 * round, 4, 8 << 10).await, 0);

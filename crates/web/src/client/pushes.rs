@@ -19,9 +19,10 @@ use waxwing_rights::AuthError;
 use waxwing_router::{PublishError, pace};
 
 use super::{Client, Done, Work};
-use crate::channel::{PublishStep, ReplyTo, TrackStep, reserved_event};
+use crate::channel::{PublishStep, ReplyTo, TrackStep, reserved_event, topic_of};
 use crate::identity::{Credential, Identity};
 use crate::limits::BATCH_BYTES_MAX;
+use crate::phoenix::ClientMessage;
 use crate::presence::own_presence;
 use crate::refusal::Refusal;
 
@@ -53,6 +54,29 @@ impl Client {
             self.publish_next();
         }
         self.work().events.push_back(event);
+    }
+
+    /// Whether the message must wait for earlier events of its channel. A leave, a join or a token
+    /// can end the right to publish them.
+    pub(super) fn must_follow_events(&mut self, message: &ClientMessage) -> bool {
+        let Some(work) = &self.work else { return false };
+        if work.behind_events.iter().any(|earlier| earlier.topic == message.topic) {
+            return true;
+        }
+        if !matches!(&*message.event, "phx_leave" | "phx_join" | "access_token") {
+            return false;
+        }
+        self.publish_next();
+        let topic = topic_of(&message.topic);
+        self.work().events.iter().any(|event| *event.topic == *topic)
+    }
+
+    /// Handles the messages whose earlier events are published. The others continue to wait.
+    pub(super) fn receive_behind_events(&mut self) {
+        let waiting = self.work.as_mut().map(|work| std::mem::take(&mut work.behind_events));
+        for message in waiting.into_iter().flatten() {
+            self.receive(message);
+        }
     }
 
     /// Ready when no event waits to be published.
