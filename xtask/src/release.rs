@@ -39,7 +39,7 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     }
     let commit = clean_commit()?;
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
-    // Only this check runs cases that nobody has tried, so it is the most likely to fail.
+    // The sweep comes first: its cases are new, so it is the most likely check to fail.
     command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
     ci::ci(&["--full"])?;
     command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
