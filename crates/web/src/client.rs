@@ -15,7 +15,7 @@
 //! Invariants:
 //!
 //! - The joins of a topic start in the order in which they arrive, and so do events.
-//! - A leave, a join or a token takes effect after the earlier events of its channel.
+//! - A leave or a join takes effect after the earlier events of its channel.
 //! - A slow handler delays only the joins and events that it receives.
 //! - A client without channels has no session. An idle client has no futures and no queues.
 //! - The end of a session is not the end of the connection, unless an operator or the node ends it.
@@ -156,7 +156,7 @@ struct Work {
     subscribing: Vec<Box<str>>,
     events: VecDeque<PublishStep>,
     is_publishing: bool,
-    /// Messages that must not overtake `events`, and the later messages of their channels.
+    /// Messages that must not overtake `events`, or each other.
     behind_events: Vec<ClientMessage>,
     /// Number of events in `running` that handlers have not answered.
     handler_events: usize,

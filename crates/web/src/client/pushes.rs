@@ -56,19 +56,21 @@ impl Client {
         self.work().events.push_back(event);
     }
 
-    /// Whether the message must wait for earlier events of its channel. A leave, a join or a token
-    /// can end the right to publish them.
+    /// Whether the message must wait for earlier events. A leave, a join or a token can end the
+    /// right to publish them.
     pub(super) fn must_follow_events(&mut self, message: &ClientMessage) -> bool {
         let Some(work) = &self.work else { return false };
-        if work.behind_events.iter().any(|earlier| earlier.topic == message.topic) {
-            return true;
+        let is_token = &*message.event == "access_token";
+        if !is_token && !matches!(&*message.event, "phx_leave" | "phx_join") {
+            return work.behind_events.iter().any(|earlier| earlier.topic == message.topic);
         }
-        if !matches!(&*message.event, "phx_leave" | "phx_join" | "access_token") {
-            return false;
+        // A token applies to all channels, and a join can need the place of a channel that leaves.
+        if !work.behind_events.is_empty() {
+            return true;
         }
         self.publish_next();
         let topic = topic_of(&message.topic);
-        self.work().events.iter().any(|event| *event.topic == *topic)
+        self.work().events.iter().any(|event| is_token || *event.topic == *topic)
     }
 
     /// Handles the messages whose earlier events are published. The others continue to wait.

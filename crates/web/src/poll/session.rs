@@ -158,7 +158,12 @@ impl PollSession {
                     }
                 }
                 Some(push) = next_push(pushes, &mut pause), if may_read => {
-                    let Push { messages: Some(messages), len, done } = push else { return };
+                    let Push { messages: Some(messages), len, done } = push else {
+                        // The node has confirmed the earlier requests.
+                        let published = poll_fn(|cx| client.poll_published(cx));
+                        let _ = tokio::time::timeout(LEAVING_IDLE_MAX, published).await;
+                        return;
+                    };
                     let (limits, now) = (shared.deps.limits.get(), shared.deps.clock.now());
                     if let Err(wait_us) = self.rates.charge_bytes(&limits, len, now) {
                         pause = Some(Box::pin(sleep(Duration::from_micros(wait_us))));
