@@ -103,7 +103,8 @@ impl HistoryService {
         let upto = history.own.lock().upto();
         let copied = tokio::time::timeout(self.copy_limit(), history.acks.acknowledged(upto));
         let (copied, is_stored) = tokio::join!(copied, self.storing.flush());
-        // A node can be without a keeper while its former one drains. That copy no longer follows.
+        // A node can be without a keeper while its former one drains. The former keeper's copy
+        // no longer receives the log's changes.
         let members = self.membership.members();
         let has_no_copy = history.acks.get() == SecondCopy::Alone
             && members.live_peers().all(|it| it.state == MemberState::Joining);

@@ -352,7 +352,7 @@ scenarios! {
         expect ann alone",
 
     /// n2 has replaced n1 as the keeper, but n1 has stored its copy without knowing that.
-    later_copy_counts_although_it_is_restored_last: "
+    later_copy_wins_when_restored_last: "
         nodes 3 with disks
         publish n0 log:0 paid
         hold n0 n1

@@ -13,7 +13,7 @@ use waxwing_node::NodeHandle;
 
 use super::{backend, config, start, token};
 
-/// So many rounds of large events are more than the buffers of the operating system hold.
+/// Enough rounds of large events to overfill the operating system's buffers.
 const ROUNDS: usize = 100;
 
 async fn member(node: &NodeHandle) -> Browser {

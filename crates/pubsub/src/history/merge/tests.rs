@@ -362,7 +362,7 @@ fn log_of_a_lost_node_is_not_gone() {
 
 /// The client has all messages of a node that has just died. Its copy has not answered yet.
 #[test]
-fn possible_repeat_waits_for_the_keys_of_a_silent_log() {
+fn possible_repeat_waits_for_silent_log() {
     let loss = |key| {
         let [mut silent, mut other] = [1, 2].map(|incarnation| model(incarnation, [10, 20, 30]));
         silent.case.holder = Holder::SilentNode;
