@@ -131,6 +131,7 @@ impl HistoryService {
         let newest = history.own.lock().upto();
         let is_known = |generation: u64| self.is_announced(generation);
         let step = if history.is_on() { plan.next(newest, &is_known) } else { None };
+        history.acks.set_has_peers(members.iter().any(|member| !member.me));
         history.acks.set(plan.second_copy());
         *copier.keeper.lock() = plan.keeper().map(|keeper| keeper.name.clone());
         *copier.members.lock() = members;

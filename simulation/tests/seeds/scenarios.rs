@@ -340,6 +340,23 @@ scenarios! {
         join ann n2 log:0
         expect ann paid",
 
+    /// n1's copy lacks the first message, so only the subscriber's position has its key.
+    repeat_arrives_once_after_kill_without_keeper: "
+        nodes 2
+        join ann n0 log:0
+        publish n0 log:0 first
+        freeze n1
+        wait 6000
+        send n0 log:0 paid key
+        wait 3000
+        leave ann
+        kill n0
+        thaw n1
+        send n1 log:0 paid key
+        wait 6000
+        join ann n1 log:0
+        expect ann first paid",
+
     message_stored_alone_arrives_after_cut: "
         nodes 3 with disks
         join ann n2 log:0

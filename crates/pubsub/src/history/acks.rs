@@ -26,6 +26,7 @@ pub enum SecondCopy {
 #[derive(Debug, Default)]
 struct State {
     copy: SecondCopy,
+    has_peers: bool,
     /// Publishes by their last numbers.
     waiting: BTreeMap<u64, Vec<oneshot::Sender<bool>>>,
 }
@@ -44,6 +45,17 @@ impl Acks {
         for publish in ready.into_values().flatten() {
             let _ = publish.send(copy != SecondCopy::Alone);
         }
+    }
+
+    /// Notes whether this node knows of other members, also silent ones.
+    pub fn set_has_peers(&self, has_peers: bool) {
+        self.state.lock().has_peers = has_peers;
+    }
+
+    /// Whether this node has no keeper, but another member may serve its clients after a kill.
+    pub fn lacks_keeper(&self) -> bool {
+        let state = self.state.lock();
+        state.copy == SecondCopy::Alone && state.has_peers
     }
 
     pub fn get(&self) -> SecondCopy {

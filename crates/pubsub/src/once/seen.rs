@@ -53,6 +53,7 @@ pub struct SeenKeys {
     evicted_ms: Option<u64>,
     now_ms: u64,
     starts: HashMap<Start, StartState, RandomState>,
+    uncopied: Option<Start>,
     /// The keys of deleted messages, each with the time of the deletion.
     deleted: HashMap<OnceKey, (KeyUse, u64), RandomState>,
     /// The same keys, by the ids of their messages.
@@ -179,7 +180,8 @@ impl SeenKeys {
         self.deleted_ids.retain(|_, used| self.deleted.contains_key(&used.key));
         self.starts.retain(|_, state| !is_old(*state.changed_ms.get_or_insert(now_ms)));
         self.receipts.retain(|_, receipts| {
-            receipts.retain(|it| !is_old(it.0.time_ms) && is_at_risk(&self.starts, it));
+            receipts
+                .retain(|it| !is_old(it.0.time_ms) && is_at_risk(&self.starts, self.uncopied, it));
             !receipts.is_empty()
         });
         shrink_map(&mut self.receipts);
@@ -187,6 +189,12 @@ impl SeenKeys {
 
     pub fn set_durability(&mut self, start: Start, durability: Durability) {
         self.starts.insert(start, StartState { durability, ..StartState::default() });
+    }
+
+    /// Names this node's start while it lacks a keeper. Its batches then keep their receipts,
+    /// because no other member knows their keys.
+    pub(crate) fn set_uncopied(&mut self, start: Option<Start>) {
+        self.uncopied = start;
     }
 
     /// The start has ended, and the copy of its log goes up to this number.
@@ -198,7 +206,7 @@ impl SeenKeys {
 
     /// Whether a kill can still lose the batch.
     pub(crate) fn is_at_risk(&self, used: KeyUse, store: bool) -> bool {
-        is_at_risk(&self.starts, &(used, store))
+        is_at_risk(&self.starts, self.uncopied, &(used, store))
     }
 
     pub(crate) fn add_receipt(&mut self, topic: &Topic, used: KeyUse, store: bool) {
@@ -212,7 +220,7 @@ impl SeenKeys {
 
     pub(crate) fn put_receipts(&mut self, topic: &Topic, position: &mut Position) {
         let Some(receipts) = self.receipts.get_mut(topic) else { return };
-        receipts.retain(|receipt| is_at_risk(&self.starts, receipt));
+        receipts.retain(|receipt| is_at_risk(&self.starts, self.uncopied, receipt));
         receipts.iter().for_each(|(used, _)| position.receipts.add(used.key, used.time_ms));
     }
 
@@ -232,9 +240,11 @@ impl SeenKeys {
 
 fn is_at_risk(
     starts: &HashMap<Start, StartState, RandomState>,
+    uncopied: Option<Start>,
     (used, store): &(KeyUse, bool),
 ) -> bool {
-    starts.get(&used.start).is_none_or(|it| !it.durability.covers(used.first, *store))
+    uncopied == Some(used.start)
+        || starts.get(&used.start).is_none_or(|it| !it.durability.covers(used.first, *store))
 }
 
 #[cfg(test)]

@@ -28,9 +28,10 @@ impl Registry {
     /// Take this lock after that of a topic, and without any lock of the history.
     pub fn keys(&self) -> MutexGuard<'_, SeenKeys> {
         self.has_keys.store(true, Ordering::Relaxed);
-        let own = self.durability();
+        let (own, lacks_keeper) = (self.durability(), self.history.acks.lacks_keeper());
         let mut keys = self.keys.lock();
         keys.set_durability(self.history.start(), own);
+        keys.set_uncopied(lacks_keeper.then(|| self.history.start()));
         keys
     }
 
