@@ -119,13 +119,17 @@ impl HistoryService {
 
     async fn offer_copy(&self, copy: &HeldCopy, offers: &Offers) -> Result<(), CallError> {
         let offer = |(log, _)| Offer::of(log, !offers.is_draining);
-        let offer = self.registry.history().copies.lock().log(copy.start).map(offer);
+        let copies = &self.registry.history().copies;
+        let offer = copies.lock().log(copy.start).map(offer);
         let Some(offer) = offer else { return Ok(()) };
         let forced = offers.members.first().filter(|_| offers.is_draining).map(|it| (it, None));
         for (member, offer) in offers.members.iter().map(|it| (it, Some(offer))).chain(forced) {
-            if self.send_copy(copy, member, offer).await? {
+            // The copy can have become a spare one during an earlier call.
+            let is_first = copies.lock().add_spare_holder(copy.start, &member.name);
+            if !is_first || self.send_copy(copy, member, offer).await? {
                 break;
             }
+            copies.lock().remove_spare_holder(copy.start, &member.name);
         }
         Ok(())
     }

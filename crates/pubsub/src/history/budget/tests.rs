@@ -157,3 +157,23 @@ fn spare_copy_makes_room_only_for_first_copies() {
         assert!(node.copies.log(origin(1).start()).is_none());
     }
 }
+
+#[test]
+fn copy_with_spare_elsewhere_stays_first() {
+    let [c, d] = ["c", "d"].map(|name| NodeName::parse(name).unwrap());
+    let (start, holder) =
+        (origin(1).start(), Replica { name: c.clone(), incarnation: Incarnation(1) });
+    for (offered_to, is_full, is_spare) in [(&c, false, true), (&d, false, false), (&d, true, true)]
+    {
+        let mut node = Node::new(LATEST);
+        node.hold(1, "b", "ab");
+        assert!(node.copies.add_spare_holder(start, offered_to));
+        if is_full {
+            node.copies.remove_spare_holder(start, offered_to);
+        }
+        node.copies.set_first_holder(start, Some(holder.clone()));
+        let case = format!("offered to {offered_to}, which is full: {is_full}");
+        assert_eq!(node.copies.spare().count(), usize::from(is_spare), "{case}");
+        assert_eq!(node.copies.add_spare_holder(start, &d), !is_spare, "{case}");
+    }
+}

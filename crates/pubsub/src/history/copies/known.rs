@@ -1,9 +1,10 @@
 //! One start as this node knows it, with this node's copy of the log.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_base::types::{Replica, Time};
+use waxwing_base::types::{NodeName, Replica, Time};
 
 use super::OMITTED_AFTER;
 use crate::history::log::{Log, LogReport};
@@ -62,6 +63,8 @@ pub(super) struct LogCopy {
     pub(super) number: u64,
     /// For a spare copy, the member with the first one.
     pub(super) first_holder: Option<Replica>,
+    /// The members that may have a spare copy of this one.
+    pub(super) spare_holders: BTreeSet<NodeName>,
 }
 
 impl KnownStart {
@@ -126,6 +129,7 @@ impl LogCopy {
             deletions: 0,
             number,
             first_holder: None,
+            spare_holders: BTreeSet::new(),
         }
     }
 

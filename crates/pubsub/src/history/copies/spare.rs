@@ -1,15 +1,38 @@
 //! Spare copies of ended starts.
+//!
+//! Invariant: no copy is a spare of a spare one. Both could be dropped, and the second holder would
+//! not notice the end of the first copy.
 
-use waxwing_base::types::Replica;
+use waxwing_base::types::{NodeName, Replica};
 
+use super::known::LogCopy;
 use super::{Copies, Start};
 
 impl Copies {
-    /// Makes a copy a spare one of this member's copy. `None` makes it a first one.
+    /// Makes a copy a spare one of this member's copy. `None` makes it a first one. A copy stays
+    /// a first one if a third member may have a spare copy of it.
     pub fn set_first_holder(&mut self, start: Start, holder: Option<Replica>) {
-        if let Some(copy) = self.starts.get_mut(&start).and_then(|known| known.copy.as_mut()) {
-            copy.first_holder = holder;
+        let Some(copy) = self.copy_mut(start) else { return };
+        copy.first_holder = holder.filter(|it| copy.spare_holders.iter().all(|of| *of == it.name));
+    }
+
+    /// Call this before the member receives the copy. Returns false if this node has no first copy,
+    /// and must not send it.
+    #[must_use]
+    pub fn add_spare_holder(&mut self, start: Start, member: &NodeName) -> bool {
+        let copy = self.copy_mut(start).filter(|copy| copy.first_holder.is_none());
+        copy.map(|copy| copy.spare_holders.insert(member.clone())).is_some()
+    }
+
+    /// The member has no copy, and no room for one.
+    pub fn remove_spare_holder(&mut self, start: Start, member: &NodeName) {
+        if let Some(copy) = self.copy_mut(start) {
+            copy.spare_holders.remove(member);
         }
+    }
+
+    fn copy_mut(&mut self, start: Start) -> Option<&mut LogCopy> {
+        self.starts.get_mut(&start)?.copy.as_mut()
     }
 
     /// Makes the copies first ones whose first holder is not ready.
