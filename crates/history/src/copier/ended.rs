@@ -58,7 +58,8 @@ impl HistoryService {
             for copy in &held {
                 let Some(offers) = self.open_offers(copy, OFFER_INTERVAL) else { continue };
                 match self.offer_copy(copy, &offers).await {
-                    Ok(()) => {
+                    Ok(false) => {}
+                    Ok(true) => {
                         _ = sent
                             .lock()
                             .insert((copy.start, copy.generation), (offers, self.clock.now()))
@@ -117,21 +118,24 @@ impl HistoryService {
         (!is_done && !offers.members.is_empty()).then_some(offers)
     }
 
-    async fn offer_copy(&self, copy: &HeldCopy, offers: &Offers) -> Result<(), CallError> {
+    /// Returns false if this node no longer has a first copy.
+    async fn offer_copy(&self, copy: &HeldCopy, offers: &Offers) -> Result<bool, CallError> {
         let offer = |(log, _)| Offer::of(log, !offers.is_draining);
         let copies = &self.registry.history().copies;
         let offer = copies.lock().log(copy.start).map(offer);
-        let Some(offer) = offer else { return Ok(()) };
+        let Some(offer) = offer else { return Ok(false) };
         let forced = offers.members.first().filter(|_| offers.is_draining).map(|it| (it, None));
         for (member, offer) in offers.members.iter().map(|it| (it, Some(offer))).chain(forced) {
             // The copy can have become a spare one during an earlier call.
-            let is_first = copies.lock().add_spare_holder(copy.start, &member.name);
-            if !is_first || self.send_copy(copy, member, offer).await? {
+            if !copies.lock().add_spare_holder(copy.start, &member.name) {
+                return Ok(false);
+            }
+            if self.send_copy(copy, member, offer).await? {
                 break;
             }
             copies.lock().remove_spare_holder(copy.start, &member.name);
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Returns false if the member has no room for the offer.

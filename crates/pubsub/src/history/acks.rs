@@ -52,10 +52,10 @@ impl Acks {
         self.state.lock().has_peers = has_peers;
     }
 
-    /// Whether this node has no keeper, but another member may serve its clients after a kill.
-    pub fn lacks_keeper(&self) -> bool {
+    /// Like `get`, and whether this node lacks a keeper although it has peers.
+    pub(crate) fn get_with_lack(&self) -> (SecondCopy, bool) {
         let state = self.state.lock();
-        state.copy == SecondCopy::Alone && state.has_peers
+        (state.copy, state.copy == SecondCopy::Alone && state.has_peers)
     }
 
     pub fn get(&self) -> SecondCopy {

@@ -191,8 +191,8 @@ impl SeenKeys {
         self.starts.insert(start, StartState { durability, ..StartState::default() });
     }
 
-    /// Names this node's start while it lacks a keeper. Its batches then keep their receipts,
-    /// because no other member knows their keys.
+    /// Sets this node's start while the node lacks a keeper. The start's batches then keep their
+    /// receipts, because no other member knows their keys.
     pub(crate) fn set_uncopied(&mut self, start: Option<Start>) {
         self.uncopied = start;
     }

@@ -28,7 +28,8 @@ impl Registry {
     /// Take this lock after that of a topic, and without any lock of the history.
     pub fn keys(&self) -> MutexGuard<'_, SeenKeys> {
         self.has_keys.store(true, Ordering::Relaxed);
-        let (own, lacks_keeper) = (self.durability(), self.history.acks.lacks_keeper());
+        let (copy, lacks_keeper) = self.history.acks.get_with_lack();
+        let own = self.durability_with(copy);
         let mut keys = self.keys.lock();
         keys.set_durability(self.history.start(), own);
         keys.set_uncopied(lacks_keeper.then(|| self.history.start()));
@@ -37,7 +38,11 @@ impl Registry {
 
     /// Of this node's start.
     pub fn durability(&self) -> Durability {
-        let copied = match self.history.acks.get() {
+        self.durability_with(self.history.acks.get())
+    }
+
+    fn durability_with(&self, copy: SecondCopy) -> Durability {
+        let copied = match copy {
             SecondCopy::Alone => self.next_number() - 1,
             SecondCopy::Incomplete => 0,
             SecondCopy::Upto(upto) => upto,

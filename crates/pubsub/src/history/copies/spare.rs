@@ -1,7 +1,7 @@
 //! Spare copies of ended starts.
 //!
-//! Invariant: no copy is a spare of a spare one. Both could be dropped, and the second holder would
-//! not notice the end of the first copy.
+//! Invariant: every spare copy comes from a first copy. Otherwise a full budget could drop all
+//! copies.
 
 use waxwing_base::types::{NodeName, Replica};
 
@@ -16,15 +16,15 @@ impl Copies {
         copy.first_holder = holder.filter(|it| copy.spare_holders.iter().all(|of| *of == it.name));
     }
 
-    /// Call this before the member receives the copy. Returns false if this node has no first copy,
-    /// and must not send it.
+    /// Records that the member may get a spare copy. Call it before sending. Returns false if this
+    /// node has no first copy, and must not send it.
     #[must_use]
     pub fn add_spare_holder(&mut self, start: Start, member: &NodeName) -> bool {
         let copy = self.copy_mut(start).filter(|copy| copy.first_holder.is_none());
         copy.map(|copy| copy.spare_holders.insert(member.clone())).is_some()
     }
 
-    /// The member has no copy, and no room for one.
+    /// Forgets a member that has no copy and no room for one.
     pub fn remove_spare_holder(&mut self, start: Start, member: &NodeName) {
         if let Some(copy) = self.copy_mut(start) {
             copy.spare_holders.remove(member);
