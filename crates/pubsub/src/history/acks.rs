@@ -52,8 +52,8 @@ impl Acks {
         self.state.lock().has_peers = has_peers;
     }
 
-    /// Like `get`, and whether this node lacks a keeper although it has peers.
-    pub(crate) fn get_with_lack(&self) -> (SecondCopy, bool) {
+    /// The state of the second copy, and whether this node lacks a keeper although it has peers.
+    pub(crate) fn copy_and_lacks_keeper(&self) -> (SecondCopy, bool) {
         let state = self.state.lock();
         (state.copy, state.copy == SecondCopy::Alone && state.has_peers)
     }

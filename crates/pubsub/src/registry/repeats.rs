@@ -28,7 +28,7 @@ impl Registry {
     /// Take this lock after that of a topic, and without any lock of the history.
     pub fn keys(&self) -> MutexGuard<'_, SeenKeys> {
         self.has_keys.store(true, Ordering::Relaxed);
-        let (copy, lacks_keeper) = self.history.acks.get_with_lack();
+        let (copy, lacks_keeper) = self.history.acks.copy_and_lacks_keeper();
         let own = self.durability_with(copy);
         let mut keys = self.keys.lock();
         keys.set_durability(self.history.start(), own);

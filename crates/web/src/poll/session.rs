@@ -32,6 +32,8 @@ use crate::phoenix::ClientMessage;
 const IDLE_MAX: Duration = Duration::from_secs(15);
 /// Like `IDLE_MAX`, for a client that leaves a draining node.
 const LEAVING_IDLE_MAX: Duration = Duration::from_secs(1);
+/// How long a session still publishes its earlier events after an invalid request.
+const LAST_EVENTS_MAX: Duration = Duration::from_secs(1);
 /// Number of bytes of messages in one answer. While so many wait, the client's messages wait, too.
 const WRITE_BYTES_MAX: usize = 256 << 10;
 
@@ -161,7 +163,7 @@ impl PollSession {
                     let Push { messages: Some(messages), len, done } = push else {
                         // The node has confirmed the earlier requests.
                         let published = poll_fn(|cx| client.poll_published(cx));
-                        let _ = tokio::time::timeout(LEAVING_IDLE_MAX, published).await;
+                        let _ = tokio::time::timeout(LAST_EVENTS_MAX, published).await;
                         return;
                     };
                     let (limits, now) = (shared.deps.limits.get(), shared.deps.clock.now());
