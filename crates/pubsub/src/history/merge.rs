@@ -254,6 +254,7 @@ fn counting(parts: Vec<LogPart>, Answers { heard, age, .. }: &Answers) -> BTreeM
 
 /// Raises the bound to the newest message of each log, and returns the raised numbers. Otherwise an
 /// earlier value could arrive after the latest one, or the latest one could fail to arrive.
+/// Adds a receipt for each value beyond the bound, because a repeat can reach the node first.
 fn extend_to_values(upto: &mut Position, logs: &BTreeMap<Start, LogPart>) -> Position {
     let mut beyond = Position::default();
     for LogPart { start, generation, items, .. } in logs.values() {
@@ -263,6 +264,9 @@ fn extend_to_values(upto: &mut Position, logs: &BTreeMap<Start, LogPart>) -> Pos
         if last != NOT_STORED && bound.is_some_and(|bound| bound < last) {
             upto.set(*start, last);
             beyond.set(*start, last);
+            if let Some(used) = items.batches.last().and_then(|batch| batch.key_use()) {
+                upto.receipts.add(used.key, used.time_ms);
+            }
         }
     }
     beyond

@@ -268,16 +268,24 @@ pub(super) fn wake_after_change(mut state: MutexGuard<'_, QueueState>) {
 }
 
 impl Fill {
+    fn is_repeated_by(&self, batch: &Batch) -> bool {
+        batch.key_use().is_some_and(|used| self.keys.iter().any(|other| other.repeats(&used)))
+    }
+
     /// Drops a value from beyond the hole if the read has missed an earlier message. The value
-    /// then arrives after that message.
+    /// or its repeat then arrives by itself.
     fn let_earlier_values_pass(&mut self, later: &[Arc<Batch>]) {
         let is_unseen =
             |it: &Batch| it.start().is_some_and(|at| self.beyond.get(at) < Some(it.last()));
         if let [value] = &self.batches[..]
             && value.start().is_some()
             && !is_unseen(value)
-            && later.iter().any(|it| is_unseen(it) && it.precedes(value.stamp()))
+            && later
+                .iter()
+                .any(|it| is_unseen(it) && it.precedes(value.stamp()) && !self.is_repeated_by(it))
         {
+            let dropped = value.key_use();
+            self.keys = self.keys.iter().copied().filter(|it| Some(*it) != dropped).collect();
             self.beyond = value.excluded_from(std::mem::take(&mut self.beyond));
             self.position = value.position_before();
             self.batches.clear();
@@ -447,11 +455,10 @@ impl QueueState {
             _ => None,
         };
         self.bytes -= cost_of(later.as_deref());
-        let is_repeat = |used: KeyUse| fill.keys.iter().any(|other| other.repeats(&used));
         if let Some(later) = &mut later {
-            later.retain(|batch| !batch.key_use().is_some_and(is_repeat));
+            fill.let_earlier_values_pass(later);
+            later.retain(|batch| !fill.is_repeated_by(batch));
         }
-        fill.let_earlier_values_pass(later.as_deref().unwrap_or_default());
         if let Some(replaced) = fill.replaced {
             behind.replaced.insert(topic.clone(), replaced);
         } else if let Some(replaced) = behind.replaced.get(topic) {

@@ -411,6 +411,20 @@ fn value_beyond_the_bound_replaces_earlier_ones() {
     assert_eq!([missed.position, missed.beyond], [ends.clone(), ends]);
 }
 
+/// The node knows the key of a value only after the value has arrived there.
+#[test]
+fn value_beyond_the_bound_has_a_receipt() {
+    let mut model = model(1, [10, 20, 30]);
+    model.batches[2].set_key(OnceKey::from_bits(1), None);
+    for (bound, has_receipt) in [(2, true), (3, false)] {
+        let mut answers = Answers::default();
+        model.answer(&Since::Latest, usize::MAX, &mut answers);
+        let upto = Some(position([(model.start, bound)]));
+        let missed = merge(answers, &ReadRange { since: Since::Latest, upto, most: 9 });
+        assert_eq!(missed.position.receipts.has(&model.batches[2]), has_receipt, "{bound}");
+    }
+}
+
 #[test]
 fn loss_is_reported_once() {
     let mut model = model(1, [10, 20, 30]);

@@ -13,6 +13,7 @@ use crate::batch::Head;
 use crate::history::{Stamp, Start};
 use crate::mailbox::Unanswered;
 use crate::mailbox::tests::Wakes;
+use crate::once::OnceKey;
 use crate::{Messages, Origin};
 
 const NOW: Time = Time::from_millis(1);
@@ -462,6 +463,29 @@ fn value_does_not_overtake_a_waiting_one() {
     mailbox.fill(&topic(0), &hole, fill);
     mailbox.push_kept(&stamped(1, [1, 2], 2), &|| false, NOW);
     assert_eq!(take_positions(&mailbox), [two_starts([1, 1]), two_starts([1, 2])]);
+}
+
+/// The read has found a value of start 1. An earlier value and a repeat of the found one have
+/// arrived meanwhile, so the node drops the found one when it arrives.
+#[test]
+fn repeat_replaces_a_value_that_has_to_wait() {
+    let mailbox = Mailbox::new(1, SessionId([1; 16]), 10_000);
+    let value = |start: usize, numbers: [u64; 2], stamp, key| {
+        let batch = batch(0, start, numbers[start], 10);
+        let mut batch = batch.with_stamped_history(origin(start).start(), Some(Stamp(stamp)));
+        batch.set_key(OnceKey::from_bits(key), None);
+        batch.set_position(two_starts(numbers));
+        Arc::new(batch)
+    };
+    let join = Some(mailbox.begin_join(&topic(0), Position::default()));
+    let hole = mailbox.begin_fill(&topic(0), two_starts([0, 0]), join).unwrap();
+    mailbox.push_kept(&value(0, [1, 0], 1, 1), &|| false, NOW);
+    mailbox.push_kept(&value(0, [2, 0], 3, 2), &|| false, NOW);
+    let (found, position) = (value(1, [0, 1], 2, 2), two_starts([0, 1]));
+    let (keys, batches) = (found.key_use().into_iter().collect(), vec![found]);
+    let fill = Fill { batches, beyond: position.clone(), position, keys, ..Fill::default() };
+    mailbox.fill(&topic(0), &hole, fill);
+    assert_eq!(take_positions(&mailbox), [two_starts([1, 0]), two_starts([2, 0])]);
 }
 
 #[test]
