@@ -9,10 +9,11 @@ import socket
 import ssl
 import subprocess
 import tempfile
+import threading
 import time
 import urllib.request
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any, TypeVar
 
@@ -78,6 +79,34 @@ def free_base(count: int) -> int:
         except OSError:
             continue
     raise Failed("there are not enough consecutive free ports")
+
+
+def single_ports() -> Iterator[int]:
+    """Yields free TCP ports from blocks that it keeps from `free_base` and from other scripts."""
+    with ExitStack() as locks:
+        for at in range(BLOCKS):
+            base = FIRST_PORT + (os.getpid() + at) % BLOCKS * BLOCK
+            lock = locks.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
+            with suppress(OSError):
+                lock.bind(("127.0.0.1", base + BLOCK - 1))
+                yield from filter(can_bind, range(base, base + BLOCK - 1))
+    raise Failed("there are no free ports")
+
+
+def can_bind(port: int) -> bool:
+    with socket.socket() as one, suppress(OSError):
+        one.bind(("127.0.0.1", port))
+        return True
+    return False
+
+
+_single_ports, _single_ports_lock = single_ports(), threading.Lock()
+
+
+def free_port() -> int:
+    """Returns each port only once. With port 0, the system can return a closed port again."""
+    with _single_ports_lock:
+        return next(_single_ports)
 
 
 def environment(key: str) -> dict[str, str]:

@@ -28,8 +28,8 @@ from pathlib import Path
 import psycopg
 from database_run.load import request
 from database_run.system import PATIENCE, HandlerProcess, read_lines
-from nodes import ENVIRONMENT, Failed, Node, make_nodes, run, wait_until
-from postgres import free_port, temporary_postgres
+from nodes import ENVIRONMENT, Failed, Node, free_port, make_nodes, run, wait_until
+from postgres import temporary_postgres
 
 PAGES_OF_INSTANCE = 5
 #: The messages that each page must receive during an overlap, and again after it.

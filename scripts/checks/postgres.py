@@ -9,7 +9,6 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -18,7 +17,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from nodes import Failed, run, wait_until
+from nodes import Failed, free_port, run, wait_until
 
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).resolve().parents[2] / "target"))
@@ -55,12 +54,6 @@ def tool(name: str, *arguments: object) -> str:
     if done.returncode != 0:
         raise Failed(f"{name}: {done.stderr.strip() or done.returncode}")
     return str(done.stdout).strip()
-
-
-def free_port() -> int:
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return int(one.getsockname()[1])
 
 
 class Postgres:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import os
-import socket
 import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -24,6 +24,10 @@ VECTORS = json.loads((REPOSITORY / "testdata" / "app-variable.json").read_text()
 PROGRAM = REPOSITORY / "target" / "debug" / "waxwing"
 os.environ.setdefault("WAXWING_BIN", str(PROGRAM))
 APP_SECRET = "a secret of the tests, with more than 32 characters"
+
+with pytest.MonkeyPatch.context() as patch:
+    patch.syspath_prepend(REPOSITORY / "scripts/checks")
+    free_port: Callable[[], int] = import_module("nodes").free_port
 
 
 @dataclass(frozen=True)
@@ -73,13 +77,6 @@ def wait_for(condition: Callable[[], object], what: str, seconds: float = 30) ->
     while not condition():
         assert time.monotonic() < end, f"not within {seconds:g} s: {what}"
         time.sleep(0.05)
-
-
-def free_port() -> int:
-    """Return a port of this machine that nobody uses."""
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        port: int = server.getsockname()[1]
-        return port
 
 
 @pytest.fixture(scope="session")

@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -20,12 +19,7 @@ export const VECTORS = JSON.parse(readFileSync(new URL('../../../testdata/app-va
 
 /** Returns an address that no program listens on. */
 export async function unusedAddress() {
-  const server = createServer().listen(0, HOST);
-  await once(server, 'listening');
-  const { port } = server.address();
-  server.close();
-  await once(server, 'close');
-  return `${HOST}:${port}`;
+  return `${HOST}:${await freePorts(1)}`;
 }
 
 /**

@@ -13,8 +13,8 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from nodes import Failed, run, temporary_nodes
-from postgres import Postgres, free_port, temporary_postgres
+from nodes import Failed, free_port, run, temporary_nodes
+from postgres import Postgres, temporary_postgres
 
 from measurements import workers
 from measurements.report import Report, progress, shown

@@ -18,8 +18,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 from commands import SCENARIOS, random_commands, random_globs
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from nodes import free_port  # noqa: E402
 
 PATIENCE_S = 5
 # Scenarios for a single node, because a node lists and kills only its own clients.
@@ -231,12 +235,6 @@ def compare(stock, ours, steps, spread):
         if left != right:
             problems.append(f"at the end\n      {one} of Redis:   {left!r}\n      {one} of Waxwing: {right!r}")
     return problems
-
-
-def free_port():
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return one.getsockname()[1]
 
 
 def main():
