@@ -82,7 +82,7 @@ def free_base(count: int) -> int:
 
 
 def single_ports() -> Iterator[int]:
-    """Yields free TCP ports from blocks that it keeps from `free_base` and from other scripts."""
+    """Yields free TCP ports. Reserves their blocks, so `free_base` and other scripts skip them."""
     with ExitStack() as locks:
         for at in range(BLOCKS):
             base = FIRST_PORT + (os.getpid() + at) % BLOCKS * BLOCK
@@ -104,7 +104,7 @@ _single_ports, _single_ports_lock = single_ports(), threading.Lock()
 
 
 def free_port() -> int:
-    """Returns each port only once. With port 0, the system can return a closed port again."""
+    """Returns a free TCP port, and never the same one twice, as port 0 can."""
     with _single_ports_lock:
         return next(_single_ports)
 
