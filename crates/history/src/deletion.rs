@@ -57,7 +57,9 @@ impl HistoryService {
             if !is_sure() {
                 self.links().sync().await;
             }
-            self.announce_latest().await;
+            if self.announce_latest().await && self.storing.flush().await {
+                self.announce_latest().await;
+            }
         };
         let _ = tokio::time::timeout(ANNOUNCE_MAX + self.membership.margin(), prepare).await;
         is_sure()

@@ -4,6 +4,8 @@
 //! topics that have changed since its last call, with their stamps.
 //!
 //! Invariant: only a message that two nodes have supersedes another one, unless the node is alone.
+//! A node that stores topics also waits for its store. Otherwise a power cut could lose the
+//! message, and keep the stamp that hides the earlier value.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +25,7 @@ use crate::HistoryService;
 pub(super) struct LatestAnnouncements {
     /// For each log and member, the number up to which the member has the stamps.
     sent: Mutex<BTreeMap<(Start, Replica), u64>>,
-    run: SharedRun<()>,
+    run: SharedRun<bool>,
 }
 
 impl LatestAnnouncements {
@@ -34,14 +36,14 @@ impl LatestAnnouncements {
 }
 
 impl HistoryService {
-    /// Sends all live members, and this node, the stamps that they lack.
-    pub(super) async fn announce_latest(&self) {
-        if self.registry.history().rules.read().now().has_latest() {
-            self.latest.run.begin_or_join(self.announce_logs()).await;
-        }
+    /// Sends all live members, and this node, the stamps that they lack. Returns whether further
+    /// messages wait for the store.
+    pub(super) async fn announce_latest(&self) -> bool {
+        let has_latest = self.registry.history().rules.read().now().has_latest();
+        has_latest && self.latest.run.begin_or_join(self.announce_logs()).await
     }
 
-    async fn announce_logs(&self) {
+    async fn announce_logs(&self) -> bool {
         let history = self.registry.history();
         let mut starts = vec![history.start()];
         starts.extend(history.copies.lock().held().filter(|it| it.is_closed).map(|it| it.start));
@@ -53,18 +55,22 @@ impl HistoryService {
         let is_current =
             |(start, member): &(Start, Replica)| starts.contains(start) && live.contains(member);
         self.latest.sent.lock().retain(|key, _| is_current(key));
+        let mut has_unstored = false;
         for start in starts {
-            self.announce_log(start, &mut live).await;
+            let confirmed = self.confirmed_end(start);
+            let end = self.stored_end(start).map_or(confirmed, |stored| stored.min(confirmed));
+            has_unstored |= end < confirmed;
+            self.announce_log(start, end, &mut live).await;
         }
+        has_unstored
     }
 
     /// Removes members that don't answer from `members`. They receive the rest in the next round.
-    async fn announce_log(&self, start: Start, members: &mut Vec<Replica>) {
+    async fn announce_log(&self, start: Start, end: u64, members: &mut Vec<Replica>) {
         let sent = &self.latest.sent;
         let has = |member: &Replica| {
             sent.lock().get(&(start, member.clone())).copied().unwrap_or_default()
         };
-        let end = self.confirmed_end(start);
         while let Some(after) = members.iter().map(has).min().filter(|after| *after < end) {
             let stamps = self.latest_after(start, after, end);
             let Some(LatestStamps { topics, upto }) = stamps.filter(|it| it.upto > after) else {
@@ -94,7 +100,7 @@ impl HistoryService {
         }
     }
 
-    /// The number up to which the messages of a log may supersede others.
+    /// The number up to which the messages of a log are confirmed by a copy, or need none.
     fn confirmed_end(&self, start: Start) -> u64 {
         let history = self.registry.history();
         if start != history.start() {

@@ -56,6 +56,8 @@ pub(crate) struct Storing {
     acks: Acks,
     /// What the store has in the header of this node's log.
     written: Mutex<Written>,
+    /// The number up to which the store has each copy.
+    written_copies: Mutex<BTreeMap<Start, u64>>,
     has_work: Notify,
     /// Number of calls of `flush`.
     flushes: AtomicU64,
@@ -160,6 +162,19 @@ impl HistoryService {
     /// Returns whether the store has received the message with this number in time.
     pub(crate) async fn until_written(&self, number: u64) -> bool {
         timeout(WRITE_WAIT, self.storing.acks.acknowledged(number)).await == Ok(true)
+    }
+
+    /// The number up to which the store has a log. `None` if this node does not store the log.
+    pub(crate) fn stored_end(&self, start: Start) -> Option<u64> {
+        let (history, storing) = (self.registry.history(), &self.storing);
+        let own = (*history.stored.lock())?;
+        if storing.topics().is_empty() || self.overlap.follows(start) {
+            None
+        } else if start == history.start() {
+            Some(own)
+        } else {
+            Some(storing.written_copies.lock().get(&start).copied().unwrap_or_default())
+        }
     }
 
     /// Whether a restore keeps a message that the store has.

@@ -161,6 +161,33 @@ scenarios! {
         join ann n2 log:0
         expect ann created paid shipped",
 
+    /// Two nodes have `new` in memory, and no disk has it.
+    unstored_value_hides_no_stored_one: "
+        nodes 3 with disks
+        publish n0 price:0 old
+        stall n1
+        send n1 price:0 new
+        wait 3000
+        kill n0 n1 n2
+        start n0 n1 n2
+        recover 3
+        join ann n2 price:0
+        expect ann old",
+
+    /// After the first kill, only copies in memory have `new`.
+    unstored_copy_hides_no_stored_value: "
+        nodes 4 with disks
+        publish n0 price:0 old
+        stall n1 n2 n3
+        send n1 price:0 new
+        kill n1
+        wait 6000
+        kill n0 n2 n3
+        start n0 n1 n2 n3
+        recover 4
+        join ann n2 price:0
+        expect ann old",
+
     /// The restored log continues behind the copy that Ann has read.
     restored_messages_arrive_without_eviction: "
         nodes 3 with disks

@@ -3,7 +3,7 @@
 //! Invariant: many changes need several writes, and a kill between them loses no stored message.
 //! So new items come before their header, and removals come after it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -138,11 +138,12 @@ impl Writer<'_> {
             self.changes.rows.push((Section::OnceKeys.all().start, None));
         }
         self.write_own_log(if has_deleted { u64::MAX } else { unread }).await;
-        self.add_copies().await;
+        let copies = self.add_copies().await;
         self.clear_dropped(clears_unrestored || has_deleted);
         self.changes.cleared.extend(notes.cleared);
         self.changes.rows.extend(notes.rows);
         self.commit().await;
+        *service.storing.written_copies.lock() = copies;
         self.store.set_caught_up().await;
     }
 
@@ -161,9 +162,10 @@ impl Writer<'_> {
         others.map(listed).collect()
     }
 
-    /// A restore takes a stored copy for the whole log, so its start must be over.
-    async fn add_copies(&mut self) {
-        let service = self.service;
+    /// A restore takes a stored copy for the whole log, so its start must be over. Returns the
+    /// last number of each copy that it has added.
+    async fn add_copies(&mut self) -> BTreeMap<Start, u64> {
+        let (service, mut added) = (self.service, BTreeMap::new());
         let (copies, running) = (&service.registry.history().copies, service.running_starts());
         let held: Vec<HeldCopy> = copies.lock().held().collect();
         for copy in held.into_iter().filter(|it| !service.overlap.follows(it.start)) {
@@ -184,8 +186,10 @@ impl Writer<'_> {
             };
             let ended_ms = Some(at.unix_ms_of(ended_at.unwrap_or(at.now)));
             let header = Header { ended_ms, ..Header::of(&changes, &node, copy.generation) };
+            added.insert(copy.start, changes.upto);
             self.add_log(copy.start, header, changes).await;
         }
+        added
     }
 
     /// Removes the logs that this node no longer has. In a shared store, another node may have them

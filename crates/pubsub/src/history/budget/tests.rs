@@ -105,6 +105,18 @@ fn rule_counts_all_starts_of_a_node() {
 }
 
 #[test]
+fn value_outlasts_the_count_until_it_is_superseded() {
+    let mut node = Node::new(Keep { messages: 2, ..LATEST });
+    node.hold(1, "a", "xx");
+    node.own = node.log(99, "xx");
+    assert_eq!(node.trim(room_for(100)), [2, 3, 4]);
+
+    node.copies.logs().for_each(|log| log.supersede(&topic("default", "x"), Stamp::at(4)));
+    node.own = node.log(99, "xx");
+    assert_eq!(node.trim(room_for(100)), [6, 7]);
+}
+
+#[test]
 fn superseded_and_spare_values_go_before_others() {
     let mut node = Node::new(LATEST);
     node.hold(1, "b", "ab");

@@ -51,9 +51,13 @@ impl Log {
     }
 
     /// Evicts what the topic's rule has no room for, because later starts keep so much. Returns the
-    /// sum with this log.
+    /// sum with this log. A latest value stays until it is superseded, because a kill can still
+    /// lose the later messages.
     pub(in crate::history) fn fit_before(&mut self, topic: &Topic, later: Size) -> Size {
-        while self.topics.get(topic).is_some_and(|log| log.has_too_much(later)) {
+        while let Some(log) = self.topics.get(topic)
+            && log.has_too_much(later)
+            && log.rank() != Rank::Value
+        {
             self.evict(topic);
         }
         self.topics.get(topic).map_or(later, |log| log.size + later)
