@@ -8,6 +8,7 @@
 //! message, and keep the stamp that hides the earlier value.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -25,13 +26,26 @@ use crate::HistoryService;
 pub(super) struct LatestAnnouncements {
     /// For each log and member, the number up to which the member has the stamps.
     sent: Mutex<BTreeMap<(Start, Replica), u64>>,
+    begins_again: AtomicBool,
+    /// The last announcement of all topics has left out a member that was joining.
+    has_left_out: AtomicBool,
     run: SharedRun<bool>,
 }
 
 impl LatestAnnouncements {
     /// The next announcement covers all topics.
     pub(super) fn begin_again(&self) {
-        self.sent.lock().clear();
+        self.begins_again.store(true, Ordering::Relaxed);
+    }
+
+    /// A member that joins sends copies of its restored logs before it has the stamps. So all
+    /// members receive the stamps once more after it has joined.
+    fn prepare(&self, has_joining: bool) {
+        let is_repeated = !has_joining && self.has_left_out.load(Ordering::Relaxed);
+        if self.begins_again.swap(false, Ordering::Relaxed) || is_repeated {
+            self.sent.lock().clear();
+            self.has_left_out.store(has_joining, Ordering::Relaxed);
+        }
     }
 }
 
@@ -49,9 +63,10 @@ impl HistoryService {
         starts.extend(history.copies.lock().held().filter(|it| it.is_closed).map(|it| it.start));
         let members = self.membership.members();
         // A member that joins may have yet to restore its values.
-        let live =
-            members.live_peers().chain(members.me()).filter(|it| it.state != MemberState::Joining);
-        let mut live: Vec<Replica> = live.map(Member::replica).collect();
+        let all = || members.live_peers().chain(members.me());
+        let is_joining = |it: &Member| it.state == MemberState::Joining;
+        self.latest.prepare(all().any(is_joining));
+        let mut live: Vec<_> = all().filter(|it| !is_joining(it)).map(Member::replica).collect();
         let is_current =
             |(start, member): &(Start, Replica)| starts.contains(start) && live.contains(member);
         self.latest.sent.lock().retain(|key, _| is_current(key));

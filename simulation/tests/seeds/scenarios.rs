@@ -188,6 +188,20 @@ scenarios! {
         join ann n2 price:0
         expect ann old",
 
+    /// `n1` announces `new` while `n3` joins, and `n3` then sends a spare copy with `old`.
+    replaced_value_leaves_a_late_spare_copy: "
+        nodes 4 with disks
+        publish n3 price:0 old
+        stall n3
+        publish n1 price:0 new
+        kill n0 n1 n2 n3
+        start n0 n1 n2
+        wait 4650
+        start n3
+        recover 4
+        wait 13000
+        read n1 price:0 new",
+
     /// The restored log continues behind the copy that Ann has read.
     restored_messages_arrive_without_eviction: "
         nodes 3 with disks
