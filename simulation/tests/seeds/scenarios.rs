@@ -306,6 +306,25 @@ scenarios! {
         recover 3
         read n2 log:0 paid",
 
+    /// `n0` stores its copy while `n1` is frozen. `paid` is only in the next copy.
+    outdated_stored_copy_causes_report: "
+        nodes 2 with disks
+        publish n1 log:0 created
+        freeze n1
+        wait 8000
+        kill n0
+        thaw n1
+        start n0
+        recover 2
+        publish n1 log:0 paid
+        kill n0 n1
+        start n0
+        wait 8000
+        read n0 log:0 !unknown_start
+        start n1
+        recover 2
+        read n0 log:0 created paid",
+
     spare_copy_keeps_messages_after_deletion: "
         nodes 3
         publish n0 log:0 spam

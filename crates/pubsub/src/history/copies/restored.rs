@@ -42,10 +42,11 @@ impl Copies {
         noticed: End,
     ) {
         let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
+        // A restored copy of an earlier generation must not count.
+        known.heard = known.heard.max(generation);
         if known.counting().is_none() {
             known.inherited_end = known.ended_at().or(Some(ended_at));
-            (known.ended, known.heard, known.is_missing) =
-                (Some(noticed), known.heard.max(generation), true);
+            (known.ended, known.is_missing) = (Some(noticed), true);
         }
     }
 
