@@ -294,6 +294,17 @@ impl Judge<'_> {
         lost.map_or(Ok(()), |it| Err(format!("silent loss of {}", self.describe(it))))
     }
 
+    /// Whether a subscriber has missed a value that was published after it had joined. It reads
+    /// such values from the log of a node that was away, and that log keeps only the last one.
+    fn has_missed_value(&self, Read { kind, time, messages, .. }: &Read) -> bool {
+        let is_missed = |(number, it): (usize, &Message)| {
+            time.contains(&it.begun) && it.confirmed.is_some() && !messages.contains(&number)
+        };
+        *kind == ReadKind::Value
+            && self.has(TroubleKind::Away, time.clone())
+            && self.model.messages.iter().enumerate().any(is_missed)
+    }
+
     fn check_read(&self, read: &Read) -> Result<(), String> {
         let Read { kind, time, messages, loss, .. } = read;
         for (index, number) in messages.iter().enumerate() {
@@ -316,6 +327,9 @@ impl Judge<'_> {
         }
         if *kind == ReadKind::Values {
             // The rule keeps one value, so each subscriber that falls behind can receive a gap.
+            return Ok(());
+        }
+        if loss.as_deref() == Some("LINK") && self.has_missed_value(read) {
             return Ok(());
         }
         if let Some(reason) = loss {
