@@ -294,15 +294,18 @@ impl Judge<'_> {
         lost.map_or(Ok(()), |it| Err(format!("silent loss of {}", self.describe(it))))
     }
 
-    /// Whether a subscriber has missed a value that was published after it had joined. It reads
-    /// such values from the log of a node that was away, and that log keeps only the last one.
+    /// Whether a new subscriber has missed a value of a node that was away. Such a node can publish
+    /// before it knows of the subscription, and its log keeps only the last value.
     fn has_missed_value(&self, Read { kind, time, messages, .. }: &Read) -> bool {
-        let is_missed = |(number, it): (usize, &Message)| {
-            time.contains(&it.begun) && it.confirmed.is_some() && !messages.contains(&number)
+        let ([value], ReadKind::Value) = (&messages[..], kind) else { return false };
+        let away = || self.during(time.clone()).filter(|it| it.kind == TroubleKind::Away);
+        let is_from = |node: &usize, it: &Message| {
+            time.contains(&it.begun) && it.attempts.iter().any(|(other, _)| other == node)
         };
-        *kind == ReadKind::Value
-            && self.has(TroubleKind::Away, time.clone())
-            && self.model.messages.iter().enumerate().any(is_missed)
+        let all = &self.model.messages;
+        away().flat_map(|it| &it.nodes).any(|node| {
+            is_from(node, &all[*value]) && all.iter().filter(|it| is_from(node, it)).count() > 1
+        })
     }
 
     fn check_read(&self, read: &Read) -> Result<(), String> {
