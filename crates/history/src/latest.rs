@@ -38,8 +38,8 @@ impl LatestAnnouncements {
         self.begins_again.store(true, Ordering::Relaxed);
     }
 
-    /// A member that joins sends copies of its restored logs before it has the stamps. So all
-    /// members receive the stamps once more after it has joined.
+    /// A member that joins sends copies of its restored logs before it has the stamps. Those copies
+    /// can have replaced values, so all members receive the stamps once more after it has joined.
     fn prepare(&self, has_joining: bool) {
         let is_repeated = !has_joining && self.has_left_out.load(Ordering::Relaxed);
         if self.begins_again.swap(false, Ordering::Relaxed) || is_repeated {
