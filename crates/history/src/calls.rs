@@ -242,8 +242,8 @@ impl HistoryService {
             Call::Delete(deletion, stamp) => self.delete_here(deletion, stamp),
             Call::Keys(keys) => Reply::Keys(self.keys_here(&keys)),
             Call::Notes => Reply::Notes(self.store_notes()),
-            Call::Restored { start, node, upto, ended_at } => {
-                self.on_restored(start, &node, upto, ended_at);
+            Call::Restored { start, node, upto, ended_at, generation } => {
+                self.on_restored(start, &node, upto, ended_at, generation);
                 Reply::Counts
             }
             Call::Latest(topics) => {

@@ -60,6 +60,8 @@ pub(super) enum Call {
         node: Arc<str>,
         upto: u64,
         ended_at: Time,
+        /// `None` from version 0.5.0.
+        generation: Option<u64>,
     },
     /// Announces the stamps of the values of topics with `latest`.
     Latest(Vec<(Topic, Stamp)>),
@@ -185,12 +187,15 @@ pub(super) fn call(call: &Call, now: Time) -> Bytes {
         }),
         Call::Delete(deletion, stamp) => Kind::Delete(to_deletion(deletion, *stamp)),
         Call::Notes => Kind::Notes(pb::StoreNotesWanted {}),
-        Call::Restored { start, node, upto, ended_at } => Kind::Restored(pb::LogRestored {
-            start: start.to_string(),
-            node: node.to_string(),
-            upto: *upto,
-            ended_ago_ms: millis(now.since(*ended_at)),
-        }),
+        Call::Restored { start, node, upto, ended_at, generation } => {
+            Kind::Restored(pb::LogRestored {
+                start: start.to_string(),
+                node: node.to_string(),
+                upto: *upto,
+                ended_ago_ms: millis(now.since(*ended_at)),
+                generation: generation.unwrap_or_default(),
+            })
+        }
         Call::Latest(topics) => {
             Kind::Latest(pb::LatestStamps { topics: topics.iter().map(to_latest).collect() })
         }
@@ -249,12 +254,15 @@ pub(super) fn parse_call(
             Call::Delete(parse_deletion(deletion, hasher)?, Stamp(stamp))
         }
         Kind::Notes(pb::StoreNotesWanted {}) => Call::Notes,
-        Kind::Restored(pb::LogRestored { start, node, upto, ended_ago_ms }) => Call::Restored {
-            start: required_start(&start)?,
-            node: parse_node(&node)?,
-            upto,
-            ended_at: ago(now, Duration::from_millis(ended_ago_ms)),
-        },
+        Kind::Restored(pb::LogRestored { start, node, upto, ended_ago_ms, generation }) => {
+            Call::Restored {
+                start: required_start(&start)?,
+                node: parse_node(&node)?,
+                upto,
+                ended_at: ago(now, Duration::from_millis(ended_ago_ms)),
+                generation: Some(generation).filter(|it| *it > 0),
+            }
+        }
         Kind::Latest(pb::LatestStamps { topics }) => {
             let topics = topics.iter().map(|topic| parse_latest(topic, hasher));
             Call::Latest(topics.collect::<Result<_, _>>()?)

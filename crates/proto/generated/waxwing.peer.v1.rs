@@ -2139,6 +2139,9 @@ pub struct LogRestored {
     pub upto: u64,
     #[prost(uint64, tag = "4")]
     pub ended_ago_ms: u64,
+    /// of the restored copy; 0 from version 0.5.0
+    #[prost(uint64, tag = "5")]
+    pub generation: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StoreNotesWanted {}

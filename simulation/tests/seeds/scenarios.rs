@@ -325,6 +325,47 @@ scenarios! {
         recover 2
         read n0 log:0 created paid",
 
+    /// `n0` removes its outdated copy from the store, and `n1` then continues that copy.
+    continued_copy_is_stored_whole: "
+        nodes 2 with disks
+        publish n1 log:0 created
+        freeze n1
+        wait 8000
+        kill n0
+        thaw n1
+        start n0
+        recover 2
+        publish n1 log:0 paid
+        kill n0 n1
+        start n0
+        wait 8000
+        start n1
+        recover 2
+        wait 5000
+        kill n1
+        wait 15000
+        kill n0
+        start n0
+        wait 8000
+        read n0 log:0 created paid",
+
+    /// `n2` restores a copy from the time of the freeze, and sends `n0` a spare one.
+    outdated_spare_copy_hides_no_missing_value: "
+        nodes 3 with disks
+        publish n1 price:0 old
+        freeze n1
+        wait 8000
+        kill n2
+        thaw n1
+        recover 2
+        wait 3000
+        publish n1 price:0 new
+        kill n0 n1
+        start n0 n2
+        wait 90000
+        join ann n0 price:0
+        expect ann !MEMBER_LOST",
+
     spare_copy_keeps_messages_after_deletion: "
         nodes 3
         publish n0 log:0 spam

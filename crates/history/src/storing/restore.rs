@@ -133,7 +133,10 @@ impl HistoryService {
                 let is_current = log.generation.is_none_or(|it| it >= generation);
                 log.start == start && (is_current || *holder.as_str() == *node)
             };
-            if !peers.logs.iter().any(counts) {
+            // A node's own log has all its stored messages, whatever copies others have had.
+            let is_own =
+                node == self.node && self.registry.history().copies.lock().log(start).is_some();
+            if !is_own && !peers.logs.iter().any(counts) {
                 let at = Moment::of(self.clock);
                 let ended_at = ended_ms.map_or(at.now, |ms| at.time_of(ms));
                 self.set_missing(start, &node, generation, ended_at);
@@ -253,21 +256,24 @@ impl HistoryService {
         let rules = storing.rules.lock().0.clone();
         log.restore(items, &rules);
         let ended_at = header.ended_ms.map_or(at.now, |ms| at.time_of(ms));
+        let generation = if held.is_some() { heard + 1 } else { heard.max(header.generation) };
         if let Some((holder, _)) = held {
             storing.notes.lock().apply(&mut log, store.is_shared());
-            self.send_tail(holder, &log, after, heard + 1).await?;
+            self.send_tail(holder, &log, after, generation).await?;
         } else {
             let notes = storing.notes.lock();
             notes.apply(&mut log, store.is_shared());
-            self.adopt(log, [&node, &header.node], heard.max(header.generation), ended_at);
+            self.adopt(log, [&node, &header.node], generation, ended_at);
             drop(notes);
             storing.headers.lock().insert(start, Some(header.clone()));
             if store.is_shared() && header.ended_ms.is_none() {
                 self.overlap.follow(start, upto);
             }
         }
-        self.on_restored(start, &node, upto, ended_at);
-        self.call_all(&Call::Restored { start, node, upto, ended_at }, self.answer_limit()).await;
+        let generation = Some(generation);
+        self.on_restored(start, &node, upto, ended_at, generation);
+        let call = Call::Restored { start, node, upto, ended_at, generation };
+        self.call_all(&call, self.answer_limit()).await;
         Ok(())
     }
 
@@ -322,13 +328,20 @@ impl HistoryService {
         Ok(())
     }
 
-    pub(crate) fn on_restored(&self, start: Start, node: &Arc<str>, upto: u64, ended_at: Time) {
+    pub(crate) fn on_restored(
+        &self,
+        start: Start,
+        node: &Arc<str>,
+        upto: u64,
+        ended_at: Time,
+        generation: Option<u64>,
+    ) {
         let history = self.registry.history();
         history.turn_on();
         if start == history.start() {
             return;
         }
-        history.copies.lock().set_found(start);
+        history.copies.lock().set_found(start, generation);
         // The restored messages have missed the stamps that supersede them.
         self.latest.begin_again();
         let ages = self.storing.rules.lock().0.ages();

@@ -202,13 +202,17 @@ impl Writer<'_> {
             |start: &Start| is_shared || copies.log(*start).is_some_and(|it| it.0.is_in_store());
         kept.extend(copies.heard().map(|(start, ..)| start).filter(is_kept));
         drop(copies);
+        let mut dropped = Vec::new();
         self.service.storing.headers.lock().retain(|start, header| {
             let stays = kept.contains(start) || header.is_none() && !clears_unrestored;
-            if !stays {
-                self.clear(*start);
-            }
+            dropped.extend((!stays).then_some(*start));
             stays
         });
+        for start in dropped {
+            self.clear(start);
+            // A copy of an earlier generation can be continued, and then needs all its rows again.
+            history.copies.lock().leave_store(start);
+        }
     }
 
     fn clear(&mut self, start: Start) {

@@ -192,7 +192,8 @@ impl Copies {
                 copy.growing().carry_out(deletion);
             }
             copy.count(given);
-            (known.heard, known.is_missing) = (known.heard.max(given), false);
+            known.is_missing &= given < known.heard;
+            known.heard = known.heard.max(given);
         }
         Ok(upto)
     }

@@ -32,7 +32,7 @@ impl Copies {
     }
 
     /// Notes that no live node has the start's log with this generation or a later one.
-    /// Positions from before `noticed` cause a loss.
+    /// An earlier copy stops counting, and positions from before `noticed` cause a loss.
     pub fn set_missing(
         &mut self,
         start: Start,
@@ -42,7 +42,6 @@ impl Copies {
         noticed: End,
     ) {
         let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
-        // A restored copy of an earlier generation must not count.
         known.heard = known.heard.max(generation);
         if known.counting().is_none() {
             known.inherited_end = known.ended_at().or(Some(ended_at));
@@ -58,9 +57,11 @@ impl Copies {
         self.starts.entry(start).or_insert_with(new);
     }
 
-    /// Another node has restored the log of this start.
-    pub fn set_found(&mut self, start: Start) {
-        self.starts.entry(start).and_modify(|known| known.is_missing = false);
+    /// Another node has restored the log of this start. `None` if it has named no generation.
+    pub fn set_found(&mut self, start: Start, generation: Option<u64>) {
+        self.starts.entry(start).and_modify(|known| {
+            known.is_missing &= generation.is_some_and(|it| it < known.heard);
+        });
     }
 
     /// The node of a start, also of another instance.
@@ -70,6 +71,11 @@ impl Copies {
 
     pub fn log_mut(&mut self, start: Start) -> Option<&mut Log> {
         Some(&mut self.starts.get_mut(&start)?.copy.as_mut()?.log)
+    }
+
+    /// Notes that the store loses the rows of this copy.
+    pub fn leave_store(&mut self, start: Start) {
+        self.log_mut(start).into_iter().for_each(Log::leave_store);
     }
 
     /// Evicts all messages of restored logs.

@@ -413,6 +413,16 @@ fn new_holder_knows_how_old_a_start_is() {
 }
 
 #[test]
+fn outdated_restore_leaves_start_missing() {
+    for (generation, is_missing) in [(Some(1), true), (Some(2), false), (None, false)] {
+        let (mut copies, noticed) = (Copies::default(), End { number: 7, at: Time::ZERO });
+        copies.set_missing(start(), &origin().name, 2, Time::ZERO, noticed);
+        copies.set_found(start(), generation);
+        assert_eq!(copies.is_missing(start()), is_missing, "{generation:?}");
+    }
+}
+
+#[test]
 fn missing_start_stays_while_its_node_may_return() {
     let (mut copies, later) = (Copies::default(), Time::ZERO + Keep::MAX.age);
     copies.set_missing(start(), &origin().name, 1, Time::ZERO, End { number: 7, at: Time::ZERO });
