@@ -423,6 +423,18 @@ fn outdated_restore_leaves_start_missing() {
 }
 
 #[test]
+fn outdated_spare_copy_leaves_start_missing() {
+    let (mut copies, noticed) = (Copies::default(), End { number: 7, at: Time::ZERO });
+    copies.set_missing(start(), &origin().name, 2, Time::ZERO, noticed);
+    for (generation, is_missing) in [(1, true), (2, false)] {
+        let part = Part { generation: Some(generation), ..Part::default() };
+        let rules = HistoryRules::default();
+        copies.append(start(), &origin().name, Sender::Holder, part, &rules).unwrap();
+        assert_eq!(copies.is_missing(start()), is_missing, "{generation}");
+    }
+}
+
+#[test]
 fn missing_start_stays_while_its_node_may_return() {
     let (mut copies, later) = (Copies::default(), Time::ZERO + Keep::MAX.age);
     copies.set_missing(start(), &origin().name, 1, Time::ZERO, End { number: 7, at: Time::ZERO });
