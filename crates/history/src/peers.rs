@@ -12,7 +12,7 @@ use parking_lot::MutexGuard;
 use waxwing_base::types::{Namespace, NodeName, Replica, Time, Topic};
 use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Start;
-use waxwing_pubsub::{Gap, Mailbox, Origin};
+use waxwing_pubsub::{Gap, Mailbox};
 
 use crate::joins::JOIN_MAX;
 use crate::{HistoryService, Relayed};
@@ -80,16 +80,6 @@ impl HistoryService {
         let down = members.iter().filter(|member| member.state == MemberState::Down);
         let silent = down.filter(|member| !self.membership.confirmed_dead(&member.replica()));
         silent.map(|member| member.name.clone()).collect()
-    }
-
-    /// The starts of live and of silent members.
-    pub(super) fn running_starts(&self) -> Vec<Start> {
-        let may_run = |it: &&Member| match it.state {
-            MemberState::Down => !self.membership.confirmed_dead(&it.replica()),
-            state => state.is_live(),
-        };
-        let start = |it: &Member| Origin::new(&it.name, it.incarnation).start();
-        self.membership.members().iter().filter(may_run).map(start).collect()
     }
 
     /// Notes the changes among the members that are down. Call this when the members change.

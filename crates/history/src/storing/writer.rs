@@ -162,11 +162,11 @@ impl Writer<'_> {
         others.map(listed).collect()
     }
 
-    /// A restore takes a stored copy for the whole log, so its start must be over. Returns the
-    /// last number of each copy that it has added.
+    /// Adds the closed copies, and returns the last number of each one. A silent node's copy is
+    /// among them, because its host may be gone with the disk.
     async fn add_copies(&mut self) -> BTreeMap<Start, u64> {
         let (service, mut added) = (self.service, BTreeMap::new());
-        let (copies, running) = (&service.registry.history().copies, service.running_starts());
+        let copies = &service.registry.history().copies;
         let held: Vec<HeldCopy> = copies.lock().held().collect();
         for copy in held.into_iter().filter(|it| !service.overlap.follows(it.start)) {
             let (rules, topics) = service.storing.rules.lock().clone();
@@ -174,9 +174,7 @@ impl Writer<'_> {
                 if !copy.is_closed {
                     log.leave_store();
                 }
-                let is_over = copy.is_closed && !running.contains(&copy.start);
-                (is_over || log.is_in_store())
-                    .then(|| log.take_changes(&rules, &topics, u64::MAX))?
+                copy.is_closed.then(|| log.take_changes(&rules, &topics, u64::MAX))?
             });
             let Some(changes) = changes else { continue };
             let at = Moment::of(service.clock);

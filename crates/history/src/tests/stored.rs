@@ -5,12 +5,11 @@ use std::ops::Range;
 
 use tokio::sync::watch;
 use waxwing_pubsub::history::SecondCopy;
-use waxwing_pubsub::history::copies::{CountingCopy, Part, Sender};
+use waxwing_pubsub::history::copies::CountingCopy;
 use waxwing_pubsub::registry::KeptPublish;
-use waxwing_store::{Changes, Key, Section, Store};
+use waxwing_store::{Changes, Key, Store};
 
 use super::*;
-use crate::storing::codec::key;
 
 const STORED: Keep = Keep { store: true, ..Keep::DEFAULT };
 
@@ -153,28 +152,4 @@ async fn listed_start_without_log_is_a_loss() {
     let node = Node::restore(2, &disk).await;
     assert_eq!(node.read_all().await, (1, Some(Loss::UnknownStart)));
     assert_eq!(node.service.listed_generation(start()), 2, "an earlier copy does not count");
-}
-
-/// After a pause, the member is live again before it continues its copy.
-#[tokio::test]
-async fn closed_copy_of_running_start_is_not_stored() {
-    let node = Node::start(OtherMember::new(&[])).await;
-    let (service, disk) = (&node.service, Arc::new(Disk::default()));
-    let rules = HistoryRules::of_default_namespace(&[PatternHistory::keeping("*", STORED)]);
-    service.set_rules(rules.clone());
-    service.set_store(disk.clone());
-    service.begin_storing();
-    let (running, ended) = (service.running_starts().pop().unwrap(), start());
-    for start in [running, ended] {
-        let mut log = Log::new(start);
-        log.append(&batch(1, 1), None, STORED, Time::ZERO);
-        let part = Part { items: log.after(0, usize::MAX), generation: Some(1), ..Part::default() };
-        let mut copies = service.registry.history().copies.lock();
-        copies.append(start, &origin().name, Sender::Holder, part, &rules).unwrap();
-        copies.set_ended(&[running, ended].into(), Time::ZERO, || 1);
-    }
-    tokio::time::pause();
-    assert!(service.storing.flush().await);
-    let is_stored = |start| disk.rows.lock().contains_key(&key(Section::Headers, start, 0));
-    assert_eq!([running, ended].map(is_stored), [false, true]);
 }
