@@ -58,6 +58,7 @@ fn check(frame: &[u8]) -> Result<(), TestCaseError> {
                     | (ServerEvent::Welcome(_), event::Kind::Welcome(_))
                     | (ServerEvent::Reply(_), event::Kind::Reply(_))
                     | (ServerEvent::GoAway(_), event::Kind::GoAway(_))
+                    | (ServerEvent::Endpoints(_), event::Kind::Endpoints(_))
                     | (ServerEvent::Mark { .. }, event::Kind::Mark(_)) => {}
                     (ours, theirs) => prop_assert!(false, "{ours:?} is not {theirs:?}"),
                 }
