@@ -72,7 +72,14 @@ impl Dev {
         loop {
             let line =
                 within("a line of the table arrives", self.stdout.next_line()).await.unwrap();
-            let line = line.expect("the table is complete");
+            let Some(line) = line else {
+                let mut output = String::new();
+                while let Some(line) = within("dev ends", self.stderr.next_line()).await.unwrap() {
+                    output.push_str(&line);
+                    output.push('\n');
+                }
+                panic!("dev ended before its table; it printed\n{output}");
+            };
             let cells: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
             match cells.first().map(String::as_str) {
                 Some("try:") => return rows,
