@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 import re
+import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
@@ -19,9 +20,13 @@ from measurements.site import BODY, MARK, Site, connect, expect
 from measurements.tools import ROOT
 
 COUNTS = ROOT / "crates/hot-paths/requests.json"
-#: The counts include the node's timers, and its wake-ups vary.
+#: The node's wake-ups vary.
 TOLERANCE = 1.15
 ROUNDS = 5
+IDLE_SECONDS = 4
+#: This timer's work comes in rare large pieces, so an average can't stand for it. Only an
+#: unoptimized program has the name. In an optimized one, the work is small.
+UNCOUNTED = "waxwing_memory::return_free_memory::{{closure}}::{{closure}}"
 PARTS = {
     "http": "HTTP publish",
     "redis": "Redis publish",
@@ -32,22 +37,38 @@ PARTS = {
 }
 
 
+def count_during(node: Node, work: Callable[[], object]) -> tuple[int, float]:
+    """The node's instructions since the last count, and the seconds that `work` took."""
+    start = time.monotonic()
+    work()
+    run(Path("vgdb"), f"--pid={node.pid}", "--max-invoke-ms=0", "dump")
+    seconds = time.monotonic() - start
+    [dump] = node.folder.glob("calls.*")
+    [total] = re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)
+    dump.unlink()
+    return int(total), seconds
+
+
 def count(node: Node, request: Callable[[], object], requests: int) -> int:
-    """The instructions of one request, in the round with the fewest."""
-    counts: list[int] = []
-    for _ in range(ROUNDS):
+    """The instructions of one request, in the round with the fewest.
+
+    A round lasts longer on a busy machine, so the instructions of the node's timers are subtracted.
+    """
+
+    def send_all() -> None:
         for _ in range(requests):
             request()
-        run(Path("vgdb"), f"--pid={node.pid}", "--max-invoke-ms=0", "dump")
-        [dump] = node.folder.glob("calls.*")
-        counts += map(int, re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE))
-        dump.unlink()
-    return min(counts) // requests
+
+    rounds = [count_during(node, send_all) for _ in range(ROUNDS)]
+    idle, idle_seconds = count_during(node, lambda: time.sleep(IDLE_SECONDS))
+    counts = (total - idle * seconds / idle_seconds for total, seconds in rounds)
+    return round(min(counts) / requests)
 
 
 def count_all(program: Path, only: list[str], requests: int) -> dict[str, int]:
     with temporary_nodes(1) as [node], ExitStack() as stack:
         valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={node.folder}/calls"]
+        valgrind += [f"--toggle-collect={UNCOUNTED}", "--collect-atstart=yes"]
         launch, users = node.launch, (f"u{number}" for number in itertools.count())
         with patch.object(node, "launch", lambda command: launch([*valgrind, *command])):
             site = Site(program, [node], "--threads=1", "--limits-handshake=5m")
