@@ -8,7 +8,7 @@ use std::io::{Error, Result};
 use std::ops::Range;
 use std::path::Path;
 
-use crate::ci;
+use crate::ci::steps::SIMULATION_VARIABLE;
 use crate::shell::{Run as _, command, program, usage};
 use crate::workspace::{names_in, target};
 
@@ -41,7 +41,10 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
     // The sweep comes first: its cases are new, so it is the most likely check to fail.
     command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
-    ci::ci(&["--full"])?;
+    // The build of `ci` replaces the sweep's program with an unoptimized one.
+    let simulation = target("optimized-simulation");
+    fs::copy(target("debug/examples/simulation"), &simulation)?;
+    command("cargo xtask ci --full").env(SIMULATION_VARIABLE, simulation).run()?;
     command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
     if clean_commit()? != commit {
         return Err(Error::other("the commit changed during the checks; run the command again"));

@@ -1,10 +1,10 @@
 //! The steps of `cargo xtask ci`.
 
 use std::ffi::OsString;
-use std::fs;
 use std::io::Result;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs};
 
 use super::cache::Cache;
 use super::paths::{CLIENTS, DEPLOYMENT, SERVER};
@@ -494,9 +494,13 @@ fn script_lints() -> Result<()> {
         .run()
 }
 
+/// Names an optimized simulation, which is ten times as fast as that of the step `build`.
+pub(crate) const SIMULATION_VARIABLE: &str = "SIMULATION_BIN";
+
 fn simulation(first_seed: &str, count: &str) -> Result<()> {
     // `cargo xtask sim` would wait for Cargo's lock.
-    program(target("debug/examples/simulation"))
+    let built = || target("debug/examples/simulation").into();
+    program(env::var_os(SIMULATION_VARIABLE).unwrap_or_else(built))
         .args(["sweep", first_seed, count, "--jobs", "2"])
         .run()
 }
