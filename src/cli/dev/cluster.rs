@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 use std::ffi::OsString;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -374,7 +374,13 @@ impl Cluster {
 
 /// An address for the first node, because the balancer has its port for browsers.
 fn free_address() -> std::io::Result<SocketAddr> {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let address = listener.local_addr()?;
+    // The side that closes first stays in TIME_WAIT. For that minute, Linux gives the port only to
+    // a program that names it, so no other program takes it while the node starts.
+    let _client = TcpStream::connect(address)?;
+    drop(listener.accept()?);
+    Ok(address)
 }
 
 impl Node {
@@ -433,6 +439,20 @@ mod tests {
     use std::process::ExitStatus;
 
     use super::End;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn free_address_goes_only_to_a_program_that_names_it() {
+        use std::net::TcpListener;
+
+        let address = super::free_address().unwrap();
+        // Linux chooses among about 7,000 ports.
+        for _ in 0..50_000 {
+            let other = TcpListener::bind((address.ip(), 0)).unwrap();
+            assert_ne!(other.local_addr().unwrap(), address);
+        }
+        TcpListener::bind(address).unwrap();
+    }
 
     #[test]
     fn killed_node_has_not_failed() {
