@@ -294,6 +294,20 @@ impl Judge<'_> {
         lost.map_or(Ok(()), |it| Err(format!("silent loss of {}", self.describe(it))))
     }
 
+    /// Whether a new subscriber has missed a value of a node that was away. Such a node can publish
+    /// before it knows of the subscription, and its log keeps only the last value.
+    fn has_missed_value(&self, Read { kind, time, messages, .. }: &Read) -> bool {
+        let ([value], ReadKind::Value) = (&messages[..], kind) else { return false };
+        let away = || self.during(time.clone()).filter(|it| it.kind == TroubleKind::Away);
+        let is_from = |node: &usize, it: &Message| {
+            time.contains(&it.begun) && it.attempts.iter().any(|(other, _)| other == node)
+        };
+        let all = &self.model.messages;
+        away().flat_map(|it| &it.nodes).any(|node| {
+            is_from(node, &all[*value]) && all.iter().filter(|it| is_from(node, it)).count() > 1
+        })
+    }
+
     fn check_read(&self, read: &Read) -> Result<(), String> {
         let Read { kind, time, messages, loss, .. } = read;
         for (index, number) in messages.iter().enumerate() {
@@ -316,6 +330,9 @@ impl Judge<'_> {
         }
         if *kind == ReadKind::Values {
             // The rule keeps one value, so each subscriber that falls behind can receive a gap.
+            return Ok(());
+        }
+        if loss.as_deref() == Some("LINK") && self.has_missed_value(read) {
             return Ok(());
         }
         if let Some(reason) = loss {
