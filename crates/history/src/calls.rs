@@ -11,7 +11,7 @@ use waxwing_base::types::{Incarnation, NodeName, Topic};
 use waxwing_link::{CallError, CallHandler, HistoryCaller};
 use waxwing_membership::Member;
 use waxwing_pubsub::history::copies::{AppendError, End, Part, Sender, Tail};
-use waxwing_pubsub::history::{Log, LogPart, Since, Start};
+use waxwing_pubsub::history::{Log, LogPart, Since, Stamp, Start};
 
 use super::codec::{self, Call, HeardStart, Read, Reply};
 use super::ends::TOPICS_MAX;
@@ -201,10 +201,18 @@ impl HistoryService {
                 let rules = history.rules.read().now().clone();
                 let (part, members) =
                     (Part { after, items, generation, ended_at }, self.membership.members());
+                let notes = (sender == Sender::Holder).then(|| self.storing.notes.lock());
                 let mut copies = history.copies.lock();
-                let had_copy = copies.log(start).is_some();
+                let former_end = copies.log(start).map(|(log, _)| log.upto());
                 let appended = copies.append(start, &node, sender, part, &rules);
-                if sender == Sender::Holder {
+                if let Some(notes) = notes {
+                    // The holder may have been stopped during a deletion.
+                    if copies.log(start).map(|(log, _)| log.upto()) != former_end
+                        && let Some(log) = copies.log_mut(start)
+                    {
+                        notes.apply_since(log, Stamp::default());
+                    }
+                    let had_copy = former_end.is_some();
                     let holder = members.get(from).filter(|_| offer.is_some_and(|it| it.is_spare));
                     let holder =
                         holder.map(Member::replica).filter(|it| !had_copy || it.name < self.name);

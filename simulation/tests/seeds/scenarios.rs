@@ -259,6 +259,48 @@ scenarios! {
         recover 2
         read n1 log:0 hello",
 
+    /// `n1` sends a spare copy to `n0` before it requests the notes.
+    missed_deletion_reaches_spare_copy: "
+        nodes 2 with disks
+        publish n1 log:0 hello
+        publish n1 log:0 spam
+        wait 2000
+        drain n1
+        recover 1
+        wait 7000
+        delete n0 log:0 spam
+        kill n0
+        start n1
+        recover 1
+        wait 150
+        start n0
+        recover 2
+        wait 4000
+        read n1 log:0 hello
+        kill n0 n1
+        start n0 n1
+        recover 2
+        read n0 log:0 hello",
+
+    /// `n2` becomes the keeper, but its answer does not reach `n0`.
+    stored_copy_hides_no_message_confirmed_alone: "
+        nodes 3 with disks
+        publish n0 log:0 first
+        signal n1
+        wait 200
+        mute n2 n0
+        wait 100
+        cut n2
+        unmute n2 n0
+        wait 25000
+        publish n0 log:0 alone
+        wait 2000
+        kill n0 n2
+        heal n2
+        start n0 n1 n2
+        wait 300
+        read n0 log:0 first alone",
+
     /// Bob keeps his node draining.
     copy_on_last_draining_node_follows_deletion: "
         nodes 2

@@ -94,12 +94,16 @@ impl Writer<'_> {
             let (rules, topics) = storing.rules.lock().clone();
             (log.take_changes(&rules, &topics, unread), log.upto())
         };
+        let written = *storing.written.lock();
         if injected_bugs::is(InjectedBug::StoredBeforeSync) {
             *storing.written.lock() = Written { generation: u64::MAX, alone: upto };
             storing.acks.set(SecondCopy::Upto(upto));
         }
         let is_alone = history.acks.get() == SecondCopy::Alone;
-        let generation = service.listed_generation(history.start());
+        // No keeper has what this node confirms alone, so no copy may outrank the stored log.
+        let named = service.copier.named.load(Ordering::Relaxed);
+        let least = if is_alone { named } else { written.generation };
+        let generation = service.listed_generation(history.start()).max(least);
         let alone = if is_alone { upto } else { storing.written.lock().alone };
         if let Some(changes) = changes {
             // While the node is alone, the header stays the same.
