@@ -10,8 +10,8 @@ use futures_util::future::{BoxFuture, join_all};
 use waxwing_base::types::{Incarnation, NodeName, Topic};
 use waxwing_link::{CallError, CallHandler, HistoryCaller};
 use waxwing_membership::Member;
-use waxwing_pubsub::history::copies::{AppendError, End, Part, Sender, Tail};
-use waxwing_pubsub::history::{Log, LogPart, Since, Stamp, Start};
+use waxwing_pubsub::history::copies::{AppendError, Copies, End, Part, Sender, Tail};
+use waxwing_pubsub::history::{Log, LogPart, Since, Start};
 
 use super::codec::{self, Call, HeardStart, Read, Reply};
 use super::ends::TOPICS_MAX;
@@ -203,14 +203,16 @@ impl HistoryService {
                     (Part { after, items, generation, ended_at }, self.membership.members());
                 let notes = (sender == Sender::Holder).then(|| self.storing.notes.lock());
                 let mut copies = history.copies.lock();
-                let former_end = copies.log(start).map(|(log, _)| log.upto());
+                let end = |all: &Copies| Some((all.log(start)?.0.upto(), all.generation(start)));
+                let former_end = end(&copies);
                 let appended = copies.append(start, &node, sender, part, &rules);
                 if let Some(notes) = notes {
                     // The holder may have been stopped during a deletion.
-                    if copies.log(start).map(|(log, _)| log.upto()) != former_end
+                    if end(&copies) != former_end
                         && let Some(log) = copies.log_mut(start)
+                        && let Some(first) = log.lowest_stamp()
                     {
-                        notes.apply_since(log, Stamp::default());
+                        notes.apply_since(log, first);
                     }
                     let had_copy = former_end.is_some();
                     let holder = members.get(from).filter(|_| offer.is_some_and(|it| it.is_spare));

@@ -63,8 +63,8 @@ pub(crate) struct CopierState {
     members: Mutex<SharedMembers>,
     /// Of the newest copy. It never falls while the process runs.
     generation: AtomicU64,
-    /// The generation of the newest copy that counts for its keeper, even if no answer has arrived.
-    pub(crate) named: AtomicU64,
+    /// The newest generation that this node has tried to announce to a keeper.
+    pub(crate) proposed_generation: AtomicU64,
     announcement: Announcement,
     sent_copies: SentCopies,
 }
@@ -170,7 +170,7 @@ impl HistoryService {
                 }
                 (Action::Send, None) => {}
                 (Action::Name, _) => {
-                    self.copier.named.store(generation, Ordering::Relaxed);
+                    self.copier.proposed_generation.store(generation, Ordering::Relaxed);
                     self.announce_to_keeper(&keeper, generation).await?;
                     plan.named(generation);
                 }

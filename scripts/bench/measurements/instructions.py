@@ -24,8 +24,8 @@ COUNTS = ROOT / "crates/hot-paths/requests.json"
 TOLERANCE = 1.15
 ROUNDS = 5
 IDLE_SECONDS = 4
-#: This timer's work comes in rare large pieces, so an average can't stand for it. Only an
-#: unoptimized program has the name. In an optimized one, the work is small.
+#: The timer function that the counts leave out, because its work comes in rare, large pieces. Only
+#: an unoptimized program has the name. In an optimized one, the work is small.
 UNCOUNTED = "waxwing_memory::return_free_memory::{{closure}}::{{closure}}"
 PARTS = {
     "http": "HTTP publish",

@@ -442,7 +442,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn free_address_goes_only_to_a_program_that_names_it() {
+    fn free_address_stays_reserved_until_bound() {
         use std::net::TcpListener;
 
         let address = super::free_address().unwrap();

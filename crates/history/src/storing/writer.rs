@@ -101,8 +101,8 @@ impl Writer<'_> {
         }
         let is_alone = history.acks.get() == SecondCopy::Alone;
         // No keeper has what this node confirms alone, so no copy may outrank the stored log.
-        let named = service.copier.named.load(Ordering::Relaxed);
-        let least = if is_alone { named } else { written.generation };
+        let proposed = service.copier.proposed_generation.load(Ordering::Relaxed);
+        let least = if is_alone { proposed } else { written.generation };
         let generation = service.listed_generation(history.start()).max(least);
         let alone = if is_alone { upto } else { storing.written.lock().alone };
         if let Some(changes) = changes {

@@ -70,6 +70,12 @@ impl Log {
         }
     }
 
+    /// The lowest stamp of the messages. An earlier deletion concerns none of them.
+    pub fn lowest_stamp(&self) -> Option<Stamp> {
+        let firsts = self.batches.values().filter_map(|it| self.topics.get(it)?.batches.front());
+        firsts.map(|it| it.batch.stamp()).min()
+    }
+
     /// Like `delete_from`, although the log that this one copies may still have the messages.
     fn delete_alone(&mut self, topic: &Topic, deletion: &Deletion, number: u64) -> u64 {
         let end = |all: &Self| all.topics.get(topic).map(|log| log.last());
