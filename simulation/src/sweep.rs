@@ -68,11 +68,17 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
             _ = sender.send((*seed, output));
         }
     };
-    thread::scope(|scope| (0..jobs.max(1)).for_each(|_| _ = scope.spawn(work)));
-    for (seed, output) in outputs.try_iter() {
-        report.add(seed, &output.context("run a simulation")?);
-    }
-    Ok(report)
+    thread::scope(|scope| {
+        (0..jobs.max(1)).for_each(|_| _ = scope.spawn(work));
+        for (seed, output) in outputs.iter().take(seeds.len()) {
+            report.add(seed, &output.context("run a simulation")?);
+            // The report of a long sweep comes many minutes later.
+            if report.broken.contains_key(&seed) {
+                eprintln!("seed {seed} has failed; the sweep continues");
+            }
+        }
+        Ok(report)
+    })
 }
 
 /// Returns the first seed whose simulation detects the injected bug, and the first violation.
