@@ -18,6 +18,7 @@ from redis.backoff import ConstantBackoff
 from redis.retry import Retry
 
 PIPELINED = 10_000
+# The longest silence. On a busy machine, redis-py itself can need longer for a whole pipeline.
 PATIENCE_S = 20
 
 
@@ -31,6 +32,7 @@ def take(pubsub, count):
     while len(taken) < count and time.monotonic() < until:
         message = pubsub.get_message(timeout=1)
         if message:
+            until = time.monotonic() + PATIENCE_S
             taken.append((message["type"], message["channel"], message["data"]))
     return taken
 
@@ -86,6 +88,7 @@ async def take_later(pubsub, count):
     while len(taken) < count and time.monotonic() < until:
         message = await pubsub.get_message(timeout=1)
         if message:
+            until = time.monotonic() + PATIENCE_S
             taken.append((message["type"], message["channel"], message["data"]))
     return taken
 
