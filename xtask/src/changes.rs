@@ -1,6 +1,6 @@
 //! Finds the files that a change touches, with git.
 
-use std::io::Result;
+use std::io::{Error, Result};
 use std::path::Path;
 use std::process::Command;
 
@@ -41,6 +41,18 @@ pub(crate) fn recent(repository: &Path) -> Result<Option<Vec<String>>> {
         Some(changed) if changed.is_empty() => files(&mut git(repository, LAST_DAY)).map(Some),
         changed => Ok(changed),
     }
+}
+
+/// Returns the current commit, or an error if the files differ from it.
+pub(crate) fn clean_commit(repository: &Path) -> Result<String> {
+    if !repository.join(".git").exists() {
+        return Err(Error::other("this is no clone; clone the repository with git"));
+    }
+    let changes = git(repository, "status --porcelain --untracked-files=normal").read()?;
+    if !changes.is_empty() {
+        return Err(Error::other(format!("commit or remove these changes first:\n{changes}")));
+    }
+    git(repository, "rev-parse --short=8 HEAD").read()
 }
 
 /// Returns the sorted names of all files that git does not ignore.

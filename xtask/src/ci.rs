@@ -30,6 +30,7 @@ Runs the checks of a change side by side, with logs in target/ci/logs.
 
 Usage: cargo xtask ci                  the quick steps, and the slow steps that the change affects
        cargo xtask ci --full           all steps
+       cargo xtask ci --continue       all steps, except those that have passed on this commit
        cargo xtask ci --plan           list the steps that the first form would run
        cargo xtask ci STEP ...         these steps, and the steps that they need
        cargo xtask ci --only STEP ...  only these steps, one by one, with their output
@@ -103,6 +104,38 @@ impl CiStep {
         let When::Changed(_) = self.when else { return None };
         cache.pass_record(&root(), self.name, |file| self.reads(file))
     }
+
+    fn records(&self, cache: &Cache) -> Records {
+        Records { files: self.pass_record(cache), commit: cache.commit_record(&root(), self.name) }
+    }
+}
+
+/// The files in the cache that exist if a step has passed.
+pub(crate) struct Records {
+    /// For the files that a slow step depends on. All checks of the step have run.
+    pub(crate) files: Option<PathBuf>,
+    /// For the commit. It lists the checks that have not run.
+    pub(crate) commit: Option<PathBuf>,
+}
+
+/// Writes or removes a step's records. `before` and `after` differ if a file has changed since the
+/// build.
+pub(crate) fn update_records(before: &Records, after: &Records, verdict: Verdict, log: &str) {
+    let not_run: String = report::checks_not_run(log).flat_map(|it| [it.trim(), "\n"]).collect();
+    for (record, current, is_enough) in [
+        (&before.files, &after.files, verdict == Verdict::Passed),
+        (&before.commit, &after.commit, !verdict.blocks_later_steps()),
+    ] {
+        let Some(file) = record else { continue };
+        if verdict == Verdict::Failed {
+            _ = fs::remove_file(file);
+        } else if is_enough
+            && record == current
+            && let Err(error) = fs::write(file, &not_run)
+        {
+            eprintln!("xtask: can't write {}: {error}", file.display());
+        }
+    }
 }
 
 /// The steps of one run.
@@ -146,6 +179,16 @@ impl Plan {
         Self { steps: steps.copied().collect(), ..Self::default() }
     }
 
+    /// Returns the plan for the steps that have not passed, and the steps that they need.
+    pub(crate) fn remaining(has_passed: impl Fn(&CiStep) -> bool) -> Self {
+        let names = STEPS.iter().filter(|step| !has_passed(step)).map(|step| step.name);
+        let mut plan = Self::with_needs(names.collect());
+        for step in STEPS.iter().filter(|step| plan.steps.iter().all(|it| it.name != step.name)) {
+            plan.left_out.entry("passed before on this commit").or_default().push(step.name);
+        }
+        plan
+    }
+
     fn for_checkout() -> Result<Self> {
         let cache = Cache::open()?;
         let has_passed = |step: &CiStep| step.pass_record(&cache).is_some_and(|it| it.exists());
@@ -169,6 +212,7 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     let (with_needs, names) = match arguments {
         [] => return run_plan(&Plan::for_checkout()?),
         ["--full"] => return run_plan(&Plan { steps: STEPS.to_vec(), ..Plan::default() }),
+        ["--continue"] => return run_remaining(),
         ["--plan"] => {
             Plan::for_checkout()?.steps.iter().for_each(|step| println!("{}", step.name));
             return Ok(());
@@ -195,6 +239,17 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     result
 }
 
+fn run_remaining() -> Result<()> {
+    let cache = Cache::open()?;
+    let record = |step: &CiStep| fs::read_to_string(cache.commit_record(&root(), step.name)?).ok();
+    let result = run_plan(&Plan::remaining(|step| record(step).is_some()));
+    println!("\nChecks that have not run on this commit:");
+    for step in STEPS {
+        record(step).unwrap_or_default().lines().for_each(|it| println!("{}: {it}", step.name));
+    }
+    result
+}
+
 fn log(step: &CiStep) -> PathBuf {
     target(format!("ci/logs/{}.log", step.name))
 }
@@ -212,21 +267,10 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     if steps.iter().any(|step| step.name == "apt") && command("id -u").read()? != "0" {
         _ = ci(&["--only", "apt"]);
     }
-    let records: BTreeMap<_, _> =
-        steps.iter().map(|it| (it.name, it.pass_record(&cache))).collect();
+    let records: BTreeMap<_, _> = steps.iter().map(|it| (it.name, it.records(&cache))).collect();
     let outcomes = schedule(steps, |step| {
         let verdict = run_step(&xtask, step);
-        // A file may have changed since the build.
-        if verdict == Verdict::Passed
-            && let Some(record) = &records[step.name]
-            && step.pass_record(&cache).as_ref() == Some(record)
-            && let Err(error) = fs::write(record, "")
-        {
-            eprintln!("xtask: can't write {}: {error}", record.display());
-        }
-        if let (Verdict::Failed, Some(record)) = (verdict, &records[step.name]) {
-            _ = fs::remove_file(record);
-        }
+        update_records(&records[step.name], &step.records(&cache), verdict, &read_log(step));
         verdict
     });
     let rows = steps.iter().zip(outcomes).map(|(step, it)| (step.name, it, read_log(step)));

@@ -6,21 +6,26 @@ use std::fs;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{Error, Result};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use crate::changes::clean_commit;
+use crate::ci::cache::{Cache, write_atomically};
 use crate::ci::steps::SIMULATION_VARIABLE;
 use crate::shell::{Run as _, command, program, usage};
-use crate::workspace::{names_in, target};
+use crate::workspace::{names_in, root, target};
 
 pub(crate) const HELP: &str = "\
 Prepares the release of the current commit, with the version in Cargo.toml.
 
 Usage: cargo xtask release
 
-The command runs 2,000 simulations of history with fresh seeds, `cargo xtask ci --full`, and
+The command runs 2,000 simulations of history with fresh seeds, all steps of `cargo xtask ci`, and
 `cargo xtask bench instructions`. It then dates the entry in CHANGELOG.md, adds the version to
 docs/upgrading.md, and records files in testdata for the tests of later versions. It commits and
 publishes nothing. testdata/released/README.md has all steps of a release.
+
+A second run on the same commit omits the sweep and the steps that have passed. Delete
+~/.cache/waxwing-ci to repeat them.
 ";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -37,23 +42,34 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     if let [argument, ..] = arguments {
         return Err(usage(format!("unknown argument {argument:?}")));
     }
-    let commit = clean_commit()?;
+    let commit = clean_commit(&root())?;
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
     // The sweep comes first: its cases are new, so it is the most likely check to fail.
-    command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
-    // The build of `ci` replaces the sweep's program with an unoptimized one.
-    let simulation = target("optimized-simulation");
-    fs::copy(target("debug/examples/simulation"), &simulation)?;
-    command("cargo xtask ci --full").env(SIMULATION_VARIABLE, simulation).run()?;
+    let simulation = swept_simulation(&commit)?;
+    command("cargo xtask ci --continue").env(SIMULATION_VARIABLE, simulation).run()?;
+    // An earlier run may have passed these steps in another checkout.
+    command("cargo xtask ci build pip").run()?;
     command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
-    if clean_commit()? != commit {
-        return Err(Error::other("the commit changed during the checks; run the command again"));
-    }
+    check_unchanged(&commit)?;
     record(&commit).map_err(|error| {
         Error::other(format!("{error}; undo the changes in `git status` before you try again"))
     })?;
     println!("Version {VERSION} is commit {commit}. Commit the changes in `git status`.");
     Ok(())
+}
+
+/// Returns the optimized simulation of the commit. The cache has it only after a sweep has passed.
+fn swept_simulation(commit: &str) -> Result<PathBuf> {
+    let simulation = Cache::open()?.file("swept-simulation", commit);
+    if simulation.exists() {
+        println!("sweep: not run (passed before on this commit)");
+    } else {
+        command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
+        check_unchanged(commit)?;
+        let built = target("debug/examples/simulation");
+        write_atomically(&simulation, |to| fs::copy(built, to).map(drop))?;
+    }
+    Ok(simulation)
 }
 
 /// Returns a random seed at which a sweep begins.
@@ -62,13 +78,11 @@ fn first_seed() -> u64 {
         + RandomState::new().hash_one(()) % (HISTORY_SEEDS.end - HISTORY_SEEDS.start - SWEPT)
 }
 
-/// Returns the current commit, or an error if the files differ from it.
-fn clean_commit() -> Result<String> {
-    let changes = command("git status --porcelain --untracked-files=normal").read()?;
-    if !changes.is_empty() {
-        return Err(Error::other(format!("commit or remove these changes first:\n{changes}")));
+fn check_unchanged(commit: &str) -> Result<()> {
+    if clean_commit(&root())? != commit {
+        return Err(Error::other("the commit changed during the checks; run the command again"));
     }
-    command("git rev-parse --short=8 HEAD").read()
+    Ok(())
 }
 
 fn check_unreleased(releases: &[String], changelog: &str) -> Result<()> {
@@ -136,7 +150,6 @@ fn edit(file: &str, old: &str, new: &str) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::workspace::root;
 
     fn read(file: &str) -> String {
         fs::read_to_string(root().join(file)).unwrap()

@@ -1,4 +1,4 @@
-//! What CI keeps between runs, outside of the checkout: the slow steps that have passed, compiled
+//! What CI keeps between runs, outside of the checkout: the steps that have passed, compiled
 //! dependencies, and the programs of releases.
 //!
 //! Invariant: the name of a file has a hash of the compiler and of its other inputs, and a file
@@ -55,6 +55,12 @@ impl Cache {
         };
         let names = changes::all_files(repository)?.into_iter().filter(|name| reads(name));
         Some(self.file(&format!("passed-{step}"), names.filter_map(content).collect::<Vec<_>>()))
+    }
+
+    /// Returns the file that exists if the check has passed on the current commit. Returns `None`
+    /// if the files differ from that commit.
+    pub(crate) fn commit_record(&self, repository: &Path, check: &str) -> Option<PathBuf> {
+        Some(self.file(&format!("commit-passed-{check}"), changes::clean_commit(repository).ok()?))
     }
 
     /// Runs `build` with the dependencies that an earlier run has compiled into `profile`, a folder

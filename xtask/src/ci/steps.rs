@@ -7,7 +7,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use super::cache::Cache;
-use super::paths::{CLIENTS, DEPLOYMENT, SERVER};
+use super::paths::{CLIENTS, DEPLOYMENT, RELEASES, SERVER};
 use super::released::Releases::{Latest, Older};
 use super::schedule::{LANES, NodeClient};
 use super::{CiStep, Priority, When, released};
@@ -186,12 +186,12 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(1),
     step("latest-clients", "the clients of the latest release", || released::clients(Latest))
-        .if_changed(&[SERVER, CLIENTS])
+        .if_changed(&[SERVER, CLIENTS, RELEASES])
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Read),
     step("untidy", "applications of 0.3.0 with the packages since then", released::untidy)
-        .if_changed(&[SERVER, CLIENTS])
+        .if_changed(&[SERVER, CLIENTS, RELEASES])
         .needs(TOOLS)
         .lanes(1)
         .node_client(NodeClient::Read),
@@ -236,11 +236,11 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(TOOLS)
         .lanes(1),
     step("upgrade", "from the latest release and back", released::upgrade)
-        .if_changed(&[SERVER])
+        .if_changed(&[SERVER, RELEASES])
         .needs(&["latest-program", "build", "apt"])
         .lanes(1),
     step("database-upgrade", "the same with jobs and state", released::database_upgrade)
-        .if_changed(&[SERVER, CLIENTS])
+        .if_changed(&[SERVER, CLIENTS, RELEASES])
         .needs(&["latest-program", "build", "pip"])
         .lanes(1)
         .node_client(NodeClient::Read),

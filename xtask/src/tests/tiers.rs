@@ -23,6 +23,11 @@ fn changed_file_adds_its_slow_steps() {
         ("Dockerfile", &["balancer", "handlers", "deployment", "containers"]),
         ("crates/store/src/lib.rs", &all),
         ("Cargo.lock", &all),
+        ("testdata/app-variable.json", &all),
+        (
+            "testdata/released/0.1.0-abc/facts.json",
+            &["latest-program", "latest-clients", "untidy", "upgrade", "database-upgrade"],
+        ),
     ] {
         assert_eq!(of_file(file), wanted, "{file}");
     }
@@ -36,6 +41,14 @@ fn earlier_pass_skips_only_slow_steps() {
     let (quick, slow): (Vec<_>, Vec<_>) = steps.into_iter().partition(|it| it.when == When::Always);
     assert_eq!(quick.len(), STEPS.iter().filter(|it| it.when == When::Always).count());
     assert_eq!(slow.iter().map(|it| it.name).collect::<Vec<_>>(), ["latest-program", "upgrade"]);
+}
+
+#[test]
+fn continued_run_has_remaining_steps_and_their_needs() {
+    let names = |plan: Plan| plan.steps.iter().map(|it| it.name).collect::<Vec<_>>();
+    assert_eq!(names(Plan::remaining(|_| false)).len(), STEPS.len());
+    let remaining = Plan::remaining(|step| step.name != "viewers");
+    assert_eq!(names(remaining), ["apt", "pip", "build", "viewers"]);
 }
 
 #[test]
