@@ -36,9 +36,11 @@ impl Registry {
         keys
     }
 
-    /// Of this node's start.
+    /// What this node reports of its start to its peers. Peers that drain still receive the batches
+    /// of a node without a keeper, and must keep the receipts.
     pub fn durability(&self) -> Durability {
-        self.durability_with(self.history.acks.get())
+        let (copy, lacks_keeper) = self.history.acks.copy_and_lacks_keeper();
+        self.durability_with(if lacks_keeper { SecondCopy::Incomplete } else { copy })
     }
 
     fn durability_with(&self, copy: SecondCopy) -> Durability {

@@ -255,3 +255,12 @@ fn marks_reach_subscribers_that_have_everything() {
         assert_eq!(mailbox.report().bytes, 0, "mailbox {}", mailbox.id());
     }
 }
+
+#[test]
+fn only_lone_member_reports_messages_as_copied() {
+    let registry = registry();
+    let number = registry.take_number();
+    assert!(registry.durability().covers(number, false));
+    registry.history().acks.set_has_peers(true);
+    assert!(!registry.durability().covers(number, false));
+}
