@@ -214,12 +214,12 @@ impl HistoryService {
                     {
                         notes.apply_since(log, first);
                     }
-                    let had_copy = former_end.is_some();
-                    let holder = members.get(from).filter(|_| offer.is_some_and(|it| it.is_spare));
-                    let holder =
-                        holder.map(Member::replica).filter(|it| !had_copy || it.name < self.name);
                     // Of two first copies, the one on the member with the lower name stays the
-                    // first.
+                    // first. But that member may not have heard that a later copy replaces its own.
+                    let is_first_there = former_end
+                        .is_none_or(|(_, own)| *from < self.name && generation >= Some(own));
+                    let is_spare = is_first_there && offer.is_some_and(|it| it.is_spare);
+                    let holder = members.get(from).filter(|_| is_spare).map(Member::replica);
                     if holder.is_some() || offer.is_none_or(|it| !it.is_spare) {
                         copies.set_first_holder(start, holder);
                     }

@@ -500,6 +500,44 @@ scenarios! {
         join ann n1 log:0
         expect ann first paid",
 
+    /// n0 has no keeper, because n2 drains. `shipped` tells n2 how far n0's log is copied.
+    repeat_arrives_once_on_draining_node: "
+        nodes 3
+        join ann n2 log:0
+        publish n0 log:0 first
+        signal n2
+        wait 300
+        drain n1
+        send n0 log:0 paid key
+        wait 100
+        send n0 log:0 shipped other
+        wait 100
+        signal n0
+        wait 900
+        send n2 log:0 paid key
+        expect ann first paid shipped !MEMBER_LOST",
+
+    /// n1 never hears that n2 has replaced it as n0's keeper. It offers n2 its outdated copy before
+    /// n2 learns of n0's end.
+    copy_gets_spare_despite_outdated_offer: "
+        nodes 4
+        publish n0 log:0 first
+        mute n0 n1
+        send n0 log:0 second
+        wait 2500
+        kill n0
+        unmute n0 n1
+        wait 200
+        hold n0 n2
+        start n0
+        wait 1000
+        release n0 n2
+        recover 4
+        kill n2
+        start n2
+        recover 4
+        read n3 log:0 first second",
+
     message_stored_alone_arrives_after_cut: "
         nodes 3 with disks
         join ann n2 log:0
