@@ -4,7 +4,7 @@
 //! decides what they have in common. So 10,000 clients of one room that return at the same time
 //! cause one read, and share its result with the encoded forms.
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
@@ -246,7 +246,7 @@ impl HistoryService {
     }
 
     fn answer_group(&self, group: Group, answers: &Answers) {
-        let (steps, receipts) = (Steps::new(answers), self.grant_receipts(&group.topic, answers));
+        let (steps, receipts) = (Steps::new(answers), self.grant_receipts(&group, answers));
         let mut results: HashMap<ReadRange, Arc<MissedMessages>> = HashMap::new();
         for request in group.requests {
             let mut wanted = steps.raise(&request.wanted);
@@ -275,11 +275,16 @@ impl HistoryService {
         }
     }
 
-    /// The receipts for messages that a kill can still lose.
-    fn grant_receipts(&self, topic: &Topic, answers: &Answers) -> Receipts {
-        let running = answers.parts.iter().filter(|part| part.generation.is_none());
-        let batches = running.flat_map(|part| &part.items.batches);
-        let uses: Vec<_> = batches.filter_map(|batch| batch.key_use()).collect();
+    /// The receipts for messages that a kill can still lose. That includes the receipts which the
+    /// clients bring from other nodes, because a read removes those that this node lacks.
+    fn grant_receipts(&self, Group { topic, requests, .. }: &Group, answers: &Answers) -> Receipts {
+        let positions = requests.iter().filter_map(|request| request.wanted.position());
+        let brought: HashSet<_> = positions.flat_map(|it| it.receipts.keys()).collect();
+        let mut uses = Vec::new();
+        for part in answers.parts.iter().filter(|part| part.generation.is_none()) {
+            uses.extend(part.items.keys.iter().copied().filter(|it| brought.contains(&it.key)));
+            uses.extend(part.items.batches.iter().filter_map(|batch| batch.key_use()));
+        }
         if uses.is_empty() {
             Receipts::default()
         } else {

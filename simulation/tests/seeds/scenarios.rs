@@ -500,6 +500,22 @@ scenarios! {
         join ann n1 log:0
         expect ann first paid",
 
+    /// n3 has had no subscriber, so only Ann's position has the key when n0 is killed.
+    repeat_arrives_once_after_move_and_kill: "
+        nodes 4
+        join ann n2 log:0
+        publish n0 log:0 first
+        hold n0 n1
+        send n0 log:0 paid key
+        wait 100
+        leave ann
+        join ann n3 log:0
+        kill n0
+        start n0
+        wait 3000
+        publish n1 log:0 paid key
+        expect ann first paid",
+
     /// n0 has no keeper, because n2 drains. `shipped` tells n2 how far n0's log is copied.
     repeat_arrives_once_on_draining_node: "
         nodes 3

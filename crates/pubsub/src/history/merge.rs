@@ -98,7 +98,7 @@ pub struct ReadRange {
 
 impl ReadRange {
     /// The client's position, if it has sent one.
-    fn position(&self) -> Option<&Position> {
+    pub fn position(&self) -> Option<&Position> {
         match &self.since {
             Since::Position(position) => Some(position),
             Since::Time(_) | Since::Last(_) | Since::Replay { .. } | Since::Latest => None,

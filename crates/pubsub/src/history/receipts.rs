@@ -13,6 +13,10 @@ impl Receipts {
         self.0.is_empty()
     }
 
+    pub fn keys(&self) -> impl Iterator<Item = OnceKey> {
+        self.0.iter().map(|(key, _)| *key)
+    }
+
     /// The keys, with their times in milliseconds.
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (OnceKey, u64)> {
         self.0.iter().map(|(key, time_s)| (*key, time_s * 1_000))

@@ -89,8 +89,8 @@ impl Registry {
         }
     }
 
-    /// Gives the topic's positions receipts for batches that subscribers read from the logs of
-    /// running nodes, if a kill can still lose them. Returns the topic's receipts.
+    /// Gives the topic's positions receipts for batches that subscribers have or read from the logs
+    /// of running nodes, if a kill can still lose them. Returns the topic's receipts.
     pub fn grant_receipts(&self, topic: &Topic, uses: &[KeyUse]) -> Receipts {
         let store = self.history.keep(topic).is_some_and(|keep| keep.store);
         let _stripe = self.stripe(topic).lock();
