@@ -16,6 +16,7 @@ use std::io::{Error, Result};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::cache::Cache;
 use self::report::Verdict;
@@ -105,36 +106,22 @@ impl CiStep {
         cache.pass_record(&root(), self.name, |file| self.reads(file))
     }
 
-    fn records(&self, cache: &Cache) -> Records {
-        Records { files: self.pass_record(cache), commit: cache.commit_record(&root(), self.name) }
+    /// Returns the file that exists if the step has passed on this commit.
+    fn commit_record(&self, cache: &Cache, commit: &str) -> PathBuf {
+        cache.file(&format!("commit-passed-{}", self.name), commit)
     }
 }
 
-/// The files in the cache that exist if a step has passed.
-pub(crate) struct Records {
-    /// For the files that a slow step depends on. All checks of the step have run.
-    pub(crate) files: Option<PathBuf>,
-    /// For the commit. It lists the checks that have not run.
-    pub(crate) commit: Option<PathBuf>,
-}
-
-/// Writes or removes a step's records. `before` and `after` differ if a file has changed since the
-/// build.
-pub(crate) fn update_records(before: &Records, after: &Records, verdict: Verdict, log: &str) {
-    let not_run: String = report::checks_not_run(log).flat_map(|it| [it.trim(), "\n"]).collect();
-    for (record, current, is_enough) in [
-        (&before.files, &after.files, verdict == Verdict::Passed),
-        (&before.commit, &after.commit, !verdict.blocks_later_steps()),
-    ] {
-        let Some(file) = record else { continue };
-        if verdict == Verdict::Failed {
-            _ = fs::remove_file(file);
-        } else if is_enough
-            && record == current
-            && let Err(error) = fs::write(file, &not_run)
-        {
-            eprintln!("xtask: can't write {}: {error}", file.display());
-        }
+/// Writes or removes the file that exists if a step has passed. `is_current` is false if the step's
+/// inputs have changed during the run.
+pub(crate) fn update_record(record: &Path, verdict: Verdict, is_current: bool) {
+    if verdict == Verdict::Failed {
+        _ = fs::remove_file(record);
+    } else if verdict == Verdict::Passed
+        && is_current
+        && let Err(error) = fs::write(record, "")
+    {
+        eprintln!("xtask: can't write {}: {error}", record.display());
     }
 }
 
@@ -189,6 +176,11 @@ impl Plan {
         plan
     }
 
+    fn for_commit() -> Result<Self> {
+        let (cache, commit) = (Cache::open()?, changes::clean_commit(&root())?);
+        Ok(Self::remaining(|step| step.commit_record(&cache, &commit).exists()))
+    }
+
     fn for_checkout() -> Result<Self> {
         let cache = Cache::open()?;
         let has_passed = |step: &CiStep| step.pass_record(&cache).is_some_and(|it| it.exists());
@@ -212,7 +204,7 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     let (with_needs, names) = match arguments {
         [] => return run_plan(&Plan::for_checkout()?),
         ["--full"] => return run_plan(&Plan { steps: STEPS.to_vec(), ..Plan::default() }),
-        ["--continue"] => return run_remaining(),
+        ["--continue"] => return run_plan(&Plan::for_commit()?),
         ["--plan"] => {
             Plan::for_checkout()?.steps.iter().for_each(|step| println!("{}", step.name));
             return Ok(());
@@ -239,17 +231,6 @@ pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     result
 }
 
-fn run_remaining() -> Result<()> {
-    let cache = Cache::open()?;
-    let record = |step: &CiStep| fs::read_to_string(cache.commit_record(&root(), step.name)?).ok();
-    let result = run_plan(&Plan::remaining(|step| record(step).is_some()));
-    println!("\nChecks that have not run on this commit:");
-    for step in STEPS {
-        record(step).unwrap_or_default().lines().for_each(|it| println!("{}: {it}", step.name));
-    }
-    result
-}
-
 fn log(step: &CiStep) -> PathBuf {
     target(format!("ci/logs/{}.log", step.name))
 }
@@ -267,10 +248,21 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     if steps.iter().any(|step| step.name == "apt") && command("id -u").read()? != "0" {
         _ = ci(&["--only", "apt"]);
     }
-    let records: BTreeMap<_, _> = steps.iter().map(|it| (it.name, it.records(&cache))).collect();
+    let records: BTreeMap<_, _> =
+        steps.iter().map(|it| (it.name, it.pass_record(&cache))).collect();
+    let clean_commit = || changes::clean_commit(&root()).ok();
+    let (commit, has_changed) = (clean_commit(), AtomicBool::new(false));
     let outcomes = schedule(steps, |step| {
         let verdict = run_step(&xtask, step);
-        update_records(&records[step.name], &step.records(&cache), verdict, &read_log(step));
+        if let Some(record) = &records[step.name] {
+            update_record(record, verdict, step.pass_record(&cache).as_ref() == Some(record));
+        }
+        if let Some(commit) = &commit {
+            // A change that is undone later may still be in the build.
+            has_changed.fetch_or(clean_commit().as_ref() != Some(commit), Ordering::Relaxed);
+            let is_current = !has_changed.load(Ordering::Relaxed);
+            update_record(&step.commit_record(&cache, commit), verdict, is_current);
+        }
         verdict
     });
     let rows = steps.iter().zip(outcomes).map(|(step, it)| (step.name, it, read_log(step)));

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use crate::changes::clean_commit;
 use crate::ci::cache::{Cache, write_atomically};
 use crate::ci::steps::SIMULATION_VARIABLE;
+use crate::runs::optimized_simulation;
 use crate::shell::{Run as _, command, program, usage};
 use crate::workspace::{names_in, root, target};
 
@@ -24,8 +25,8 @@ The command runs 2,000 simulations of history with fresh seeds, all steps of `ca
 docs/upgrading.md, and records files in testdata for the tests of later versions. It commits and
 publishes nothing. testdata/released/README.md has all steps of a release.
 
-A second run on the same commit omits the sweep and the steps that have passed. Delete
-~/.cache/waxwing-ci to repeat them.
+A second run omits the steps that have passed on the same commit, and the sweep if the same program
+has passed one. Delete ~/.cache/waxwing-ci to repeat them.
 ";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -45,12 +46,14 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     let commit = clean_commit(&root())?;
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
     // The sweep comes first: its cases are new, so it is the most likely check to fail.
-    let simulation = swept_simulation(&commit)?;
+    let simulation = swept_simulation()?;
     command("cargo xtask ci --continue").env(SIMULATION_VARIABLE, simulation).run()?;
     // An earlier run may have passed these steps in another checkout.
     command("cargo xtask ci build pip").run()?;
     command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
-    check_unchanged(&commit)?;
+    if clean_commit(&root())? != commit {
+        return Err(Error::other("the commit changed during the checks; run the command again"));
+    }
     record(&commit).map_err(|error| {
         Error::other(format!("{error}; undo the changes in `git status` before you try again"))
     })?;
@@ -58,31 +61,25 @@ pub(crate) fn release(arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the optimized simulation of the commit. The cache has it only after a sweep has passed.
-fn swept_simulation(commit: &str) -> Result<PathBuf> {
-    let simulation = Cache::open()?.file("swept-simulation", commit);
-    if simulation.exists() {
-        println!("sweep: not run (passed before on this commit)");
+/// Returns a copy of the optimized simulation. The cache has the last program that passed a sweep.
+fn swept_simulation() -> Result<PathBuf> {
+    let (built, swept) = (optimized_simulation()?, Cache::open()?.file("swept-simulation", ()));
+    // The build of `ci` replaces the program with an unoptimized one.
+    let copy = target("optimized-simulation");
+    fs::copy(built, &copy)?;
+    if swept.exists() && fs::read(&swept)? == fs::read(&copy)? {
+        println!("sweep: not run (the same program has passed one)");
     } else {
-        command(&format!("cargo xtask sim sweep {} {SWEPT}", first_seed())).run()?;
-        check_unchanged(commit)?;
-        let built = target("debug/examples/simulation");
-        write_atomically(&simulation, |to| fs::copy(built, to).map(drop))?;
+        program(&copy).args(["sweep", &first_seed().to_string(), &SWEPT.to_string()]).run()?;
+        write_atomically(&swept, |to| fs::copy(&copy, to).map(drop))?;
     }
-    Ok(simulation)
+    Ok(copy)
 }
 
 /// Returns a random seed at which a sweep begins.
 fn first_seed() -> u64 {
     HISTORY_SEEDS.start
         + RandomState::new().hash_one(()) % (HISTORY_SEEDS.end - HISTORY_SEEDS.start - SWEPT)
-}
-
-fn check_unchanged(commit: &str) -> Result<()> {
-    if clean_commit(&root())? != commit {
-        return Err(Error::other("the commit changed during the checks; run the command again"));
-    }
-    Ok(())
 }
 
 fn check_unreleased(releases: &[String], changelog: &str) -> Result<()> {

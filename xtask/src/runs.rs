@@ -154,6 +154,11 @@ impl Build {
     }
 }
 
+/// Builds the optimized simulation, and returns its path.
+pub(crate) fn optimized_simulation() -> Result<PathBuf> {
+    Build::Release.simulation()
+}
+
 pub(crate) fn sim(arguments: &[&str]) -> Result<()> {
     let (build, mut arguments) = Build::of(arguments);
     if arguments.first().is_none_or(|first| first.starts_with('-')) {

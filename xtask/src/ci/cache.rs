@@ -57,12 +57,6 @@ impl Cache {
         Some(self.file(&format!("passed-{step}"), names.filter_map(content).collect::<Vec<_>>()))
     }
 
-    /// Returns the file that exists if the check has passed on the current commit. Returns `None`
-    /// if the files differ from that commit.
-    pub(crate) fn commit_record(&self, repository: &Path, check: &str) -> Option<PathBuf> {
-        Some(self.file(&format!("commit-passed-{check}"), changes::clean_commit(repository).ok()?))
-    }
-
     /// Runs `build` with the dependencies that an earlier run has compiled into `profile`, a folder
     /// such as `target/debug`. The workspace's own crates are never cached: Cargo compares them by
     /// the times of their files, which prove nothing in another checkout.

@@ -54,7 +54,7 @@ pub(crate) struct Outcome {
 }
 
 /// Returns the lines such as `WHAT: not run (REASON)`.
-pub(super) fn checks_not_run(log: &str) -> impl Iterator<Item = &str> {
+fn checks_not_run(log: &str) -> impl Iterator<Item = &str> {
     log.lines().filter(|line| line.to_lowercase().contains(": not run"))
 }
 

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs, process};
 
+use crate::changes::clean_commit;
 use crate::ci::cache::Cache;
 use crate::ci::report::Verdict;
-use crate::ci::{Records, update_records};
+use crate::ci::update_record;
 use crate::shell::{Run as _, command};
 
 fn folder(name: &str) -> PathBuf {
@@ -40,40 +41,36 @@ fn pass_record_with_git_follows_content() {
 }
 
 #[test]
-fn commit_record_with_git_needs_clean_commit() {
+fn clean_commit_with_git_refuses_changes() {
     const COMMIT: &str = "git add . && git -c user.name=test -c user.email=test@localhost \
         -c commit.gpgsign=false commit -qm test";
-    let (folder, outside) = (folder("commits"), folder("commit-cache"));
-    let cache = Cache::at(outside.clone()).unwrap();
-    let record_after = |script: &str| {
+    let folder = folder("commits");
+    let commit_after = |script: &str| {
         shell(&folder, script);
-        cache.commit_record(&folder, "step")
+        clean_commit(&folder).ok()
     };
-    assert_eq!(record_after("echo 1 >file"), None);
-    let first = record_after(&format!("git init -q; {COMMIT}")).unwrap();
-    assert_eq!(record_after("touch new"), None);
-    assert_eq!(record_after("rm new; echo 2 >file"), None);
-    assert_ne!(record_after(COMMIT).unwrap(), first);
-    assert_eq!(record_after("git checkout -q HEAD~").unwrap(), first);
-    [folder, outside].iter().try_for_each(fs::remove_dir_all).unwrap();
+    assert_eq!(commit_after("echo 1 >file"), None);
+    let first = commit_after(&format!("git init -q; {COMMIT}")).unwrap();
+    assert_eq!(commit_after("touch new"), None);
+    assert_eq!(commit_after("rm new; echo 2 >file"), None);
+    assert_ne!(commit_after(COMMIT).unwrap(), first);
+    fs::remove_dir_all(folder).unwrap();
 }
 
 #[test]
-fn records_follow_verdict_of_unchanged_files() {
-    const LOG: &str = "one: ok\n  two: not run (no browser)\n";
+fn only_complete_pass_of_current_files_is_recorded() {
     let folder = folder("verdicts");
-    let (files, commit) = (folder.join("files"), folder.join("commit"));
-    let records = Records { files: Some(files.clone()), commit: Some(commit.clone()) };
-    let changed = Records { files: Some(folder.join("other")), commit: None };
-    for (after, verdict, log, wanted) in [
-        (&changed, Verdict::Passed, "", [None, None]),
-        (&records, Verdict::PartlyRun, LOG, [None, Some("two: not run (no browser)\n")]),
-        (&records, Verdict::Passed, "", [Some(""), Some("")]),
-        (&changed, Verdict::Failed, "", [None, None]),
+    let record = folder.join("record");
+    for (verdict, is_current, exists) in [
+        (Verdict::Passed, false, false),
+        (Verdict::PartlyRun, true, false),
+        (Verdict::NotRun, true, false),
+        (Verdict::Blocked, true, false),
+        (Verdict::Passed, true, true),
+        (Verdict::Failed, false, false),
     ] {
-        update_records(&records, after, verdict, log);
-        let written = [&files, &commit].map(|it| fs::read_to_string(it).ok());
-        assert_eq!(written.each_ref().map(Option::as_deref), wanted, "{verdict:?}");
+        update_record(&record, verdict, is_current);
+        assert_eq!(record.exists(), exists, "{verdict:?}");
     }
     fs::remove_dir_all(folder).unwrap();
 }
