@@ -18,7 +18,7 @@ from redis.backoff import ConstantBackoff
 from redis.retry import Retry
 
 PIPELINED = 10_000
-# The longest silence. On a busy machine, redis-py itself can need longer for a whole pipeline.
+# The longest silence. On a busy machine, redis-py itself can need longer for a pipeline.
 PATIENCE_S = 20
 
 
