@@ -14,3 +14,6 @@ mod v0_4_0;
 
 #[path = "0.5.0-4b5134ba/rust/items.rs"]
 mod v0_5_0;
+
+#[path = "0.6.0-315e2ff2/rust/items.rs"]
+mod v0_6_0;
