@@ -42,6 +42,20 @@ fn interpolate(value: &str) -> &str {
     variable.and_then(|it| it.split_once(":-")).map_or(value, |(_, default)| default)
 }
 
+/// Returns the variables of a node. Since 0.6.0, Kubernetes takes the number of nodes from a
+/// `ConfigMap`, and provides it both as a variable and as a file.
+fn variables<'a>(copy: &ReleasedFiles, facts: &'a Value) -> Vec<(&'a str, &'a str)> {
+    const NODES: &str = "3";
+    fs::write(copy.path("expect"), NODES).unwrap();
+    let resolve = |value| match value {
+        "$(NODES)" => NODES,
+        "/etc/size/expect" => "expect",
+        other => interpolate(other),
+    };
+    let variables = facts["variables"].as_object().unwrap();
+    variables.iter().map(|(name, value)| (name.as_str(), resolve(text(value)))).collect()
+}
+
 #[test]
 fn deployments_of_release_keep_keys_and_settings() {
     for copy in applications() {
@@ -51,9 +65,8 @@ fn deployments_of_release_keep_keys_and_settings() {
                 let at = format!("{}: {platform}", copy.from.display());
                 check(&copy.command(&["app", name, "--dir", platform]), &facts[name], &at);
             }
-            let variables = facts["variables"].as_object().unwrap();
             let mut command = node_command(&copy, platform, "check-config");
-            command.envs(variables.iter().map(|(name, value)| (name, interpolate(text(value)))));
+            command.envs(variables(&copy, facts));
             let _ = cli::output(command.env("APP_URL", "https://localhost")).expect_code(0);
         }
     }
