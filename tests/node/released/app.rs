@@ -42,8 +42,8 @@ fn interpolate(value: &str) -> &str {
     variable.and_then(|it| it.split_once(":-")).map_or(value, |(_, default)| default)
 }
 
-/// Returns the variables of a node. Since 0.6.0, Kubernetes takes the number of nodes from a
-/// `ConfigMap`, and provides it both as a variable and as a file.
+/// Returns a node's variables, and writes the number of nodes to the file `expect`.
+/// Since 0.6.0, Kubernetes provides that number from a `ConfigMap`, as a variable and as a file.
 fn variables<'a>(copy: &ReleasedFiles, facts: &'a Value) -> Vec<(&'a str, &'a str)> {
     const NODES: &str = "3";
     fs::write(copy.path("expect"), NODES).unwrap();
