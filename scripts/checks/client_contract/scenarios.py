@@ -699,17 +699,6 @@ def tls_client_follows_its_files(run: Run) -> None:
             wait_until(call, PATIENCE, partial(succeeds, client, call))
         client.expect(f"message news {text}")
 
-    def works_after(text: str, *steps: Callable[[], object]) -> None:
-        """Runs the steps, waits for a new gap, and calls `works`.
-
-        A message published before the gap may be lost.
-        """
-        known = len(gaps(client, "news"))
-        for step in steps:
-            step()
-        wait_until(f"a gap before {text}", PATIENCE, lambda: len(gaps(client, "news")) > known)
-        works(text)
-
     replace_key()
     replace_authority()
     client = run.client(a)
@@ -717,12 +706,20 @@ def tls_client_follows_its_files(run: Run) -> None:
     client("serve echo")
     works("first")
     if client.has("+files"):
-        works_after("new-key", replace_key, a.reload)
-        works_after("new-authority", replace_authority)
-    earlier = len(client.events("warning"))
+        replace_key()
+        a.reload()
+        client.expect("gap news")
+        works("new-key")
+        replace_authority()
+        works("new-authority")
+    earlier, earlier_gaps = len(client.events("warning")), len(gaps(client, "news"))
     key.write_text("")
     ca.write_text("no certificate")
-    works_after("last-good", run.line.cut, run.line.mend)
+    run.line.cut()
+    run.line.mend()
+    # The Rust client can publish before it has subscribed again. The gap follows the subscribe.
+    wait_until("a new gap", PATIENCE, lambda: len(gaps(client, "news")) > earlier_gaps)
+    works("last-good")
     warnings = client.events("warning")[earlier:]
     counts = [sum(str(text) in it for it in warnings) for text in (key, ca, a.key)]
     equal(counts, [1, 1, 0] if client.has("+files") else [0, 0, 0])
