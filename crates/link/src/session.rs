@@ -239,9 +239,7 @@ impl Session {
             return refuse(RefusalCode::WrongNode, reason, false);
         }
         let version = hello.version_max.min(*me.versions.end());
-        // The range of release 0.4.0 has three versions, so it overlaps with this one.
-        let is_too_old = hello.version_min.saturating_add(1) < *me.versions.start();
-        if is_too_old || version < hello.version_min || version < *me.versions.start() {
+        if version < hello.version_min || version < *me.versions.start() {
             let reason = format!(
                 "{} supports link versions {} to {}, but {} supports {} to {}; only nodes of two \
                  successive releases work together, so upgrade one release at a time",

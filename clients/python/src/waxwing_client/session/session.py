@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 log = logging.getLogger("waxwing_client")
 
-CLIENT = "waxwing-python/0.6.0"
+CLIENT = "waxwing-python/0.7.0"
 #: How long the first connection may take, for all addresses together.
 START_MAX = 4.0
 CONNECT_MAX = 2.0
