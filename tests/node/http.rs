@@ -41,7 +41,10 @@ async fn get(node: &NodeHandle, path: &str) -> Response {
 
 /// Sends any bytes, and returns the response when the node has closed the connection.
 async fn send_raw(node: &NodeHandle, request: &[u8]) -> Response {
-    let text = String::from_utf8(http::closed_after(address(node), request).await).unwrap();
+    parse(&String::from_utf8(http::closed_after(address(node), request).await).unwrap())
+}
+
+fn parse(text: &str) -> Response {
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or_else(|| panic!("no head: {text:?}"));
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
     Response { status, head: head.to_owned(), body: body.to_owned() }

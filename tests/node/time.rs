@@ -1,7 +1,16 @@
 //! Controls the monotonic time of a test and of its node. The runtime must have one thread.
 
+use std::net::SocketAddr;
 use std::sync::mpsc;
 use std::time::Duration;
+
+use cluster_tests::http::request;
+use cluster_tests::wait::{TIMEOUT, within};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+/// A limit for a test to skip. It is longer than a wait, so it never expires by itself.
+pub(crate) const SKIPPED_LIMIT: Duration = TIMEOUT.saturating_mul(2);
 
 /// The real time after which frozen time continues.
 const FROZEN_MAX: Duration = Duration::from_secs(300);
@@ -12,6 +21,21 @@ pub(crate) async fn skip(time: Duration) {
     tokio::time::pause();
     tokio::time::advance(time).await;
     tokio::time::resume();
+}
+
+/// Sends bytes to a port for HTTP, and skips [`SKIPPED_LIMIT`]. Returns all that the node has sent
+/// when it closes the connection.
+pub(crate) async fn closed_after_skip(port: SocketAddr, sent: &[u8]) -> String {
+    let mut io = TcpStream::connect(port).await.unwrap();
+    io.write_all(sent).await.unwrap();
+    // The node has read these bytes when it answers a later connection.
+    let later = within("the node responds", request(port, "GET /healthz", "", "")).await;
+    assert_eq!(later.unwrap().status, 200);
+    skip(SKIPPED_LIMIT).await;
+    let mut received = Vec::new();
+    // The node may also reset the connection.
+    _ = within("the node closes the connection", io.read_to_end(&mut received)).await;
+    String::from_utf8_lossy(&received).into_owned()
 }
 
 /// A guard that stops Tokio's clock. No rate recovers and no timer expires, however slow the

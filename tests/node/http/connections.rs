@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use cluster_tests::http::closed_after;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{TIMEOUT, until, within};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use waxwing_broker::GoAway;
 
-use super::{address, assert_error, get, kept, send, send_raw, with_history};
+use super::{address, assert_error, get, kept, parse, send, send_raw, with_history};
+use crate::time::{SKIPPED_LIMIT, closed_after_skip};
 
 const HEALTH: &[u8] = b"GET /healthz HTTP/1.1\r\nhost: x\r\n\r\n";
 
@@ -48,17 +48,18 @@ async fn client_that_never_reads_is_disconnected() {
 #[tokio::test]
 async fn slow_and_idle_clients_are_disconnected() {
     let node = with_history(|config| {
-        config.limits.handshake = Duration::from_millis(500);
-        config.limits.http_idle = Duration::from_millis(500);
-        config.limits.idle = Duration::from_millis(600);
+        config.limits.handshake = SKIPPED_LIMIT;
+        config.limits.http_idle = SKIPPED_LIMIT;
+        config.limits.idle = SKIPPED_LIMIT;
     })
     .await;
     // No bytes, half a head, half a body, and no second request.
-    assert_eq!(closed_after(address(&node), b"").await, b"");
-    assert_eq!(closed_after(address(&node), b"GET /status HT").await, b"");
+    assert_eq!(closed_after_skip(address(&node), b"").await, "");
+    assert_eq!(closed_after_skip(address(&node), b"GET /status HT").await, "");
     let half = b"POST /v1/topics/history:a/publish HTTP/1.1\r\ncontent-length: 10\r\n\r\nhalf";
-    assert_error(&send_raw(&node, half).await, 408, "request_timeout", "");
-    let response = send_raw(&node, HEALTH).await;
+    let response = parse(&closed_after_skip(address(&node), half).await);
+    assert_error(&response, 408, "request_timeout", "");
+    let response = parse(&closed_after_skip(address(&node), HEALTH).await);
     assert_eq!((response.status, &*response.body), (200, "ok\n"));
     assert_eq!(kept(&node, "history:a").await, [""; 0]);
 }
@@ -66,8 +67,8 @@ async fn slow_and_idle_clients_are_disconnected() {
 #[tokio::test]
 async fn invalid_http_leaves_other_clients_unaffected() {
     let node = TestNode::with_config(|config| {
-        config.limits.handshake = Duration::from_millis(500);
-        config.limits.http_idle = Duration::from_millis(500);
+        config.limits.handshake = SKIPPED_LIMIT;
+        config.limits.http_idle = SKIPPED_LIMIT;
     })
     .await;
     let binary: Vec<u8> = (0..10_000u32).map(|i| (i * 31 % 251) as u8).collect();
@@ -84,7 +85,7 @@ async fn invalid_http_leaves_other_clients_unaffected() {
         many_headers.into_bytes(),
         huge_head.into_bytes(),
     ] {
-        let response = String::from_utf8(closed_after(address(&node), &bytes).await).unwrap();
+        let response = closed_after_skip(address(&node), &bytes).await;
         assert!(response.is_empty() || response.starts_with("HTTP/1.1 4"), "{response:?}");
         assert_eq!(get(&node, "/healthz").await.status, 200);
     }

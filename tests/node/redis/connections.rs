@@ -4,22 +4,24 @@ use std::time::Duration;
 
 use cluster_tests::in_process::{Cluster, TestNode, publish};
 use cluster_tests::redis::{Redis, Reply, array, command};
-use cluster_tests::wait::within;
+use cluster_tests::wait::{until, within};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
 use waxwing_client::Event;
 use waxwing_config::{Config, OnGap, Secret};
 use waxwing_node::NodeHandle;
 
-use crate::time::Frozen;
+use crate::time::{SKIPPED_LIMIT, skip};
 
 #[tokio::test]
 async fn client_needs_password() {
     let node = TestNode::with_config(|config| {
         config.redis.password = Some(Secret::new(b"secret".to_vec()));
-        config.limits.handshake = Duration::from_millis(700);
+        config.limits.handshake = SKIPPED_LIMIT;
+        config.limits.idle = 10 * SKIPPED_LIMIT;
     })
     .await;
     let handle = node.handle();
-    let frozen = Frozen::new();
     let mut client = Redis::connect(&handle).await;
     client.expect_reply(&[b"PUBLISH", b"c", b"x"], b"-NOAUTH Authentication required.\r\n").await;
     assert_eq!(handle.broker().attached(), 0);
@@ -33,11 +35,27 @@ async fn client_needs_password() {
     large.send(b"*2\r\n$4\r\nAUTH\r\n$20000\r\n").await;
     let replies = b"-ERR Protocol error: unauthenticated bulk length\r\n";
     assert_eq!(large.rest().await, replies);
-    drop(frozen);
 
-    let silent = Redis::connect(&handle).await;
-    assert_eq!(silent.rest().await, b"");
+    let mut late = Redis::connect(&handle).await;
+    late.expect_reply(&[b"PUBLISH", b"c", b"x"], b"-NOAUTH Authentication required.\r\n").await;
+    skip(SKIPPED_LIMIT).await;
+    late.rest().await;
     client.expect_reply(&[b"PING"], b"+PONG\r\n").await;
+}
+
+/// The thread that accepts connections doesn't skip time. So this node has a short limit, and no
+/// client that must succeed within it.
+#[tokio::test]
+async fn client_without_command_is_disconnected() {
+    let node = TestNode::with_config(|config| {
+        config.redis.password = Some(Secret::new(b"secret".to_vec()));
+        config.limits.handshake = Duration::from_millis(100);
+    })
+    .await;
+    assert_eq!(Redis::connect(&node).await.rest().await, b"");
+    // Bytes of an incomplete command must not keep the connection open.
+    let mut io = TcpStream::connect(node.bound().redis.unwrap()).await.unwrap();
+    until("the connection is closed", async || io.write_all(b"x").await.is_err()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,5 @@
 //! Tests of clients without a valid key.
 
-use std::time::Duration;
-
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::TestNode;
@@ -11,9 +9,9 @@ use tokio::io::AsyncReadExt as _;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use waxwing_proto::v1;
-use waxwing_runtime::supervise::Clock;
 
 use super::{ALL, Keys};
+use crate::time::{SKIPPED_LIMIT, closed_after_skip, skip};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn invalid_keys_are_rejected_on_all_fronts() {
@@ -58,35 +56,30 @@ async fn invalid_keys_are_rejected_on_all_fronts() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn unauthenticated_connections_are_closed_after_timeout() {
     let mut keys = Keys::default();
     let client = Caller::with_key(&keys.add("default", ALL));
     let mut config = keys.config("a");
-    config.limits.handshake = Duration::from_millis(500);
+    config.limits.handshake = SKIPPED_LIMIT;
+    config.limits.idle = 10 * SKIPPED_LIMIT;
+    config.limits.http_idle = 10 * SKIPPED_LIMIT;
     let node = TestNode::ready(config).await;
     // The client sends valid HTTP/2 pings. They must not keep the connection open.
-    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-    let ping = b"\0\0\x08\x06\0\0\0\0\0waxwings";
-    let clock = Clock::new();
-    let began = clock.now();
-    for port in [node.bound().grpc, node.bound().http.unwrap(), node.bound().redis.unwrap()] {
-        let first: &[u8] = if port == node.bound().grpc { preface } else { b"" };
-        let mut io = TcpStream::connect(port).await.unwrap();
-        io.write_all(first).await.unwrap();
-        let (mut read, mut write) = io.split();
-        let writing = async {
-            while write.write_all(ping).await.is_ok() {
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        let mut received = Vec::new();
-        let reading = async { read.read_to_end(&mut received).await };
-        within("the connection is closed", async { tokio::join!(writing, reading) }).await.1.ok();
+    let mut io = TcpStream::connect(node.bound().grpc).await.unwrap();
+    io.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await.unwrap();
+    let mut received = Vec::new();
+    for _ in 0..4 {
+        io.write_all(b"\0\0\x08\x06\0\0\0\0\0waxwings").await.unwrap();
+        received.clear();
+        while !received.ends_with(b"waxwings") {
+            received.push(within("the node answers the ping", io.read_u8()).await.unwrap());
+        }
+        skip(SKIPPED_LIMIT / 4).await;
     }
-    assert!(clock.now() - began < Duration::from_secs(10));
-    // A client with a key can send a large first request. It needs the default time for that.
-    let node = TestNode::ready(keys.config("a")).await;
+    _ = within("the connection is closed", io.read_to_end(&mut received)).await;
+    assert_eq!(closed_after_skip(node.bound().http.unwrap(), b"").await, "");
+    // A client with a key can send a large first request.
     let mut pubsub = v1::pub_sub_client::PubSubClient::new(client.service(&node).await);
     let payload = vec![b'x'; 1 << 20];
     let publish =

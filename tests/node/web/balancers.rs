@@ -1,7 +1,6 @@
 //! Tests of what load balancers need: the PROXY protocol, and connections that stay open.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cluster_tests::http::{closed_after, request_over};
 use cluster_tests::wait::within;
@@ -15,6 +14,7 @@ use waxwing_runtime::tls::WebMaterial;
 use waxwing_runtime::tls::issue::{Authority, authority};
 
 use super::{setting, start};
+use crate::time::{SKIPPED_LIMIT, closed_after_skip};
 use crate::tls::{connector, valid};
 
 const HEALTH: &str = "GET /healthz HTTP/1.1\r\nconnection: close\r\n\r\n";
@@ -96,20 +96,23 @@ async fn port_with_certificate_requires_tls_behind_header() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn idle_connection_outlasts_limit_for_first_request() {
-    let node = start(|config| config.limits.handshake = Duration::from_millis(500)).await;
-    join_all([node.bound().web.unwrap(), node.bound().http.unwrap()].map(async |port| {
+    let node = start(|config| {
+        config.limits.handshake = SKIPPED_LIMIT;
+        config.limits.http_idle = 10 * SKIPPED_LIMIT;
+    })
+    .await;
+    for port in [node.bound().web.unwrap(), node.bound().http.unwrap()] {
         let mut kept = TcpStream::connect(port).await.unwrap();
         kept.write_all(b"GET /healthz HTTP/1.1\r\n\r\n").await.unwrap();
         // Each of these connections is closed after the limit.
         for sent in ["", "GET /healthz HT"] {
-            assert_eq!(closed_after(port, sent.as_bytes()).await, b"");
+            assert_eq!(closed_after_skip(port, sent.as_bytes()).await, "");
         }
         kept.write_all(HEALTH.as_bytes()).await.unwrap();
         let mut responses = String::new();
         within("the node responds", kept.read_to_string(&mut responses)).await.unwrap();
         assert_eq!(responses.matches("200 OK").count(), 2, "{responses}");
-    }))
-    .await;
+    }
 }

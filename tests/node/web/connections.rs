@@ -15,18 +15,19 @@ use waxwing_runtime::tls::WebMaterial;
 use waxwing_runtime::tls::issue::{Authority, authority};
 
 use super::{config, request, start, token};
+use crate::time::{SKIPPED_LIMIT, closed_after_skip};
 use crate::tls::valid;
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn half_open_connections_are_closed() {
     let ca = authority("test", valid()).unwrap();
     let node = start(|config| {
         let signer = Authority::read(&ca.cert, &ca.key).unwrap();
         let own = signer.node(&config.cluster.name, &config.node.name, &[], valid()).unwrap();
         config.web.material = Some(Arc::new(WebMaterial::validate(&own.cert, &own.key).unwrap()));
-        config.limits.handshake = Duration::from_millis(500);
-        config.limits.http_idle = Duration::from_millis(500);
-        config.limits.idle = Duration::from_millis(500);
+        config.limits.handshake = SKIPPED_LIMIT;
+        config.limits.http_idle = SKIPPED_LIMIT;
+        config.limits.idle = SKIPPED_LIMIT;
     })
     .await;
     let path = format!("/v1/topics/room/publish?{}", token("ann"));
@@ -34,7 +35,9 @@ async fn half_open_connections_are_closed() {
     let half_hello = &[0x16, 3, 1, 2, 0, 1];
     let only_one = b"GET /healthz HTTP/1.1\r\n\r\n";
     let all: [&[u8]; 5] = [b"", b"GET /healthz HT", half_hello, half_body.as_bytes(), only_one];
-    join_all(all.map(|sent| closed_after(node.bound().web.unwrap(), sent))).await;
+    for sent in all {
+        closed_after_skip(node.bound().web.unwrap(), sent).await;
+    }
     assert_eq!(request(&node, "GET /healthz", "", "").await.0, 200);
 }
 
