@@ -143,6 +143,10 @@ report() {
         failed=$((failed + 1))
         echo "client $name: FAILED (exit $code)"
         sed 's/^/    /' "$log" | tail -n 40
+        # A Redis client can't tell a lost message from a late one.
+        for port in $((base + 2)) $((base + 12)) $((base + 22)); do
+            curl -sm 5 "http://127.0.0.1:$port/metrics" | sed -n "s/^waxwing_gaps_total/    $port: &/p" || true
+        done
     fi
 }
 
