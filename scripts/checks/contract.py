@@ -3,8 +3,8 @@
     contract.py WAXWING [--load] [--driver NAME=COMMAND ...] [--only TEXT ...]
 
 Without `--driver`, it runs the clients for Python, Node.js, Go and Rust. The Rust driver is the
-example `driver` beside WAXWING. `--only` selects the runs whose name contains the text.
-client_contract/driver.py describes the commands of a driver.
+example `driver` beside WAXWING, or the program that RUST_DRIVER names. `--only` selects the runs
+whose name contains the text. client_contract/driver.py describes the commands of a driver.
 
 `--load` runs the troubles of client_contract/troubles.py instead. Without `--driver`, it also runs
 them with generated gRPC stubs, and on the ports for Redis, HTTP and WebSockets.
@@ -13,6 +13,7 @@ them with generated gRPC stubs, and on the ports for Redis, HTTP and WebSockets.
 from __future__ import annotations
 
 import argparse
+import os
 import shlex
 import subprocess
 import sys
@@ -43,7 +44,7 @@ def own_drivers(program: Path, folder: Path, is_load: bool) -> dict[str, list[st
         "Python": [sys.executable, str(HERE / "client_contract/driver.py")],
         "Node.js": ["node", str(HERE / "client_contract/driver.mjs")],
         "Go": [str(go)],
-        "Rust": [str(program.parent / "examples/driver")],
+        "Rust": [os.environ.get("RUST_DRIVER", str(program.parent / "examples/driver"))],
         **{name: [*ports, name.lower()] for name in PORTS if is_load},
     }
 

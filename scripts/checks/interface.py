@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Lists what users rely on: commands, options, settings, routes, metrics and problem codes.
 
-    scripts/checks/interface.py WAXWING                  prints the items of a program
-    scripts/checks/interface.py WAXWING --released FILE  exits with 1 if an item of the file is missing
+    scripts/checks/interface.py WAXWING                     prints the items of a program
+    scripts/checks/interface.py WAXWING --released FILE...  exits with 1 if a file's item is missing
 
 A program can't list its problem codes, so the script reads them from
 crates/runtime/src/problem_codes.rs.
@@ -85,8 +85,8 @@ def interface(program: Path) -> set[str]:
     return {*commands(program), *of_node(program), *(f"setting {row['key']}" for row in settings)}
 
 
-def missing(program: Path, released: Path) -> list[str]:
-    """The items of a released interface that the program lacks."""
+def missing(program: Path, released: list[Path]) -> list[str]:
+    """The items of released interfaces that the program lacks."""
     files = [path for folder in ("src", "crates") for path in (ROOT / folder).rglob("*.rs")]
     sources = "".join(path.read_text() for path in files)
     there = interface(program)
@@ -95,14 +95,15 @@ def missing(program: Path, released: Path) -> list[str]:
         kind, _, name = item.partition(" ")
         return f'"{name}"' in sources if kind == "problem" else item in there
 
-    return [item for item in released.read_text().splitlines() if not is_there(item)]
+    items = {item for file in released for item in file.read_text().splitlines()}
+    return sorted(item for item in items if not is_there(item))
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=lambda path: Path(path).resolve(), metavar="WAXWING")
-    parser.add_argument("--released", type=Path, metavar="FILE")
+    parser.add_argument("--released", type=Path, nargs="+", metavar="FILE")
     options = parser.parse_args()
     if options.released:
         lacks = missing(options.program, options.released)

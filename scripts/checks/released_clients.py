@@ -1,19 +1,18 @@
 #!/usr/bin/env python3
-"""Checks the clients for Python and TypeScript against those of a release.
+"""Checks the clients for Python and TypeScript against those of releases.
 
-    scripts/checks/released_clients.py WAXWING FOLDER
+    released_clients.py items FOLDER...        the current clients have all released public items
+    released_clients.py tests WAXWING FOLDER   the released clients pass their tests with WAXWING
+    released_clients.py public-address FOLDER  those of 0.2.0 refuse a public address
 
-FOLDER has the sources of the release, from `git archive`. The script checks:
-
-- The current clients have all public items of the released ones.
-- The released clients pass their own tests with the program WAXWING.
-- The clients of 0.2.0 refuse a WAXWING_APP with a public address.
+Each FOLDER has the sources of a release, from `git archive`.
 
 Needs `pip install griffe -e 'clients/python[dev]'`, npm and PostgreSQL.
 """
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import subprocess
@@ -71,22 +70,32 @@ def is_kind_of_self(breakage: griffe.Breakage) -> bool:
     return is_kind and breakage.old_value.name == "self"
 
 
-def typescript_breakages(released: Path) -> list[str]:
+@functools.cache
+def typescript_items(root: Path) -> set[str]:
     lister = ROOT / "clients/typescript/scripts/items.mjs"
-    old, new = (
-        subprocess.check_output(["node", lister, root / "clients/typescript"], text=True)
-        for root in (released, ROOT)
-    )
-    if not old:
-        return [f"{lister} finds no items in the released client"]
-    return [f"{item} was removed" for item in sorted({*old.splitlines()} - {*new.splitlines()})]
+    items = subprocess.check_output(["node", lister, root / "clients/typescript"], text=True)
+    if not items:
+        sys.exit(f"{lister} finds no items in {root}")
+    return set(items.splitlines())
+
+
+def item_breakages(released: Path) -> list[str]:
+    # The first release has no clients.
+    if not (released / "clients").exists():
+        return []
+    removed = sorted(typescript_items(released) - typescript_items(ROOT))
+    return python_breakages(released) + [f"{item} was removed" for item in removed]
+
+
+def build_typescript(released: Path) -> None:
+    install = ["npm", "ci", "--silent", "--no-audit", "--no-fund"]
+    subprocess.run(install, cwd=released / "clients/typescript", check=True)
 
 
 def public_address_breakages(released: Path) -> list[str]:
     """Version 0.2.0 knows no public address, and must not take it for one without TLS."""
     typescript = released / "clients/typescript"
-    if '"version": "0.2.0"' not in (typescript / "package.json").read_text():
-        return []
+    build_typescript(released)
     value = json.loads((ROOT / "testdata/app-variable.json").read_text())["public"]
     path = str(released / "clients/python/src")
     environment = {**os.environ, "WAXWING_APP": value, "PYTHONPATH": path}
@@ -109,6 +118,7 @@ def public_address_breakages(released: Path) -> list[str]:
 
 def tests_pass(program: Path, released: Path) -> bool:
     python, typescript = released / "clients/python", released / "clients/typescript"
+    build_typescript(released)
     racing = typescript / "test/node/client.test.mjs"
     racing.write_text(racing.read_text().replace(*RACE))
     # This path comes before the client that is installed.
@@ -130,19 +140,19 @@ def tests_pass(program: Path, released: Path) -> bool:
 
 
 def main() -> int:
-    if len(sys.argv) != 3:
-        print(__doc__, file=sys.stderr)
-        return 64
-    program, released = (Path(path).resolve() for path in sys.argv[1:])
-    # This also compiles the client.
-    install = ["npm", "ci", "--silent", "--no-audit", "--no-fund"]
-    subprocess.run(install, cwd=released / "clients/typescript", check=True)
-    breakages = python_breakages(released) + typescript_breakages(released)
-    breakages += public_address_breakages(released)
-    have_passed = tests_pass(program, released)
-    for breakage in breakages:
+    match sys.argv[1:2], [Path(path).resolve() for path in sys.argv[2:]]:
+        case ["tests"], [program, released]:
+            return 0 if tests_pass(program, released) else 1
+        case ["public-address"], [released]:
+            breakages = public_address_breakages(released)
+        case ["items"], folders:
+            breakages = [breakage for folder in folders for breakage in item_breakages(folder)]
+        case _:
+            print(__doc__, file=sys.stderr)
+            return 64
+    for breakage in dict.fromkeys(breakages):
         print(f"incompatible: {breakage}", file=sys.stderr)
-    return 0 if have_passed and not breakages else 1
+    return 1 if breakages else 0
 
 
 if __name__ == "__main__":

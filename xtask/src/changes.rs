@@ -34,12 +34,12 @@ pub(crate) fn against_main(repository: &Path) -> Result<Option<Vec<String>>> {
 }
 
 /// Like [`against_main`]. If no file differs, returns the files of the last day's commits.
-pub(crate) fn recent(repository: &Path) -> Result<Option<Vec<String>>> {
+pub(crate) fn recent(repository: &Path) -> Result<Vec<String>> {
     const LAST_DAY: &str =
         "log -z --name-only --no-renames --format= --diff-merges=first-parent --since=24.hours";
     match against_main(repository)? {
-        Some(changed) if changed.is_empty() => files(&mut git(repository, LAST_DAY)).map(Some),
-        changed => Ok(changed),
+        Some(changed) if changed.is_empty() => files(&mut git(repository, LAST_DAY)),
+        changed => Ok(changed.unwrap_or_default()),
     }
 }
 
@@ -53,12 +53,4 @@ pub(crate) fn clean_commit(repository: &Path) -> Result<String> {
         return Err(Error::other(format!("commit or remove these changes first:\n{changes}")));
     }
     git(repository, "rev-parse --short=8 HEAD").read()
-}
-
-/// Returns the sorted names of all files that git does not ignore.
-pub(crate) fn all_files(repository: &Path) -> Option<Vec<String>> {
-    let mut list = git(repository, "ls-files -z --cached --others --exclude-standard");
-    let mut all = repository.join(".git").exists().then(|| files(&mut list))?.ok()?;
-    all.sort();
-    Some(all)
 }

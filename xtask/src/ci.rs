@@ -3,43 +3,47 @@
 //! Each step is a process group with its own log. No process of a step outlives the step or xtask.
 
 pub(crate) mod cache;
-pub(crate) mod paths;
+pub(crate) mod checkout;
+pub(crate) mod plan;
 mod released;
 pub(crate) mod report;
 pub(crate) mod schedule;
 pub(crate) mod steps;
 
-use std::collections::BTreeMap;
-use std::env;
 use std::fs::{self, File};
 use std::io::{Error, Result};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+use std::{process, thread};
 
-use self::cache::Cache;
+use self::checkout::Checkout;
+use self::plan::Plan;
 use self::report::Verdict;
 use self::schedule::{NodeClient, schedule};
-use self::steps::STEPS;
+use self::steps::{PACKAGED_PROGRAM, STEPS};
 use crate::changes;
-use crate::shell::{Run as _, command, is_not_run, result_of, usage};
+use crate::shell::{Run as _, command, is_not_run, minutes, result_of, usage};
 use crate::workspace::{root, target};
 
 const HELP: &str = "\
 Runs the checks of a change side by side, with logs in target/ci/logs.
 
-Usage: cargo xtask ci                  the quick steps, and the slow steps that the change affects
+Usage: cargo xtask ci                  the gate, and each slow step whose own script has changed
+       cargo xtask ci --plan           list these steps, also those that have passed
        cargo xtask ci --full           all steps
-       cargo xtask ci --continue       all steps, except those that have passed on this commit
-       cargo xtask ci --plan           list the steps that the first form would run
+       cargo xtask ci --continue       continue --full after an interruption or a fix
        cargo xtask ci STEP ...         these steps, and the steps that they need
        cargo xtask ci --only STEP ...  only these steps, one by one, with their output
 
 The change is the difference from the upstream main. If there is none, it is the commits of the last
-24 hours. xtask/src/ci/paths.rs lists the paths that the slow steps depend on. A slow step does not
-run again if it has passed with the same files and compiler. ~/.cache/waxwing-ci has these records
-and compiled dependencies, and you can delete it.
+24 hours. A slow step that has passed runs again only after a change of its own script, or with
+--full. --continue also repeats the gate if any file has changed. It repeats no sweep.
+
+Named steps run in this folder, and check WAXWING_BIN if it is set. The other runs of a clone copy
+its files to ~/.cache/waxwing-ci/checkout, which keeps its builds. So you can edit during a run. You
+can delete ~/.cache/waxwing-ci.
 
 Needs Linux. The steps install their tools into target/ci, and packages of Debian with apt. A failed
 step does not stop the others. The summary lists each check that has not run, with the reason.
@@ -72,12 +76,14 @@ impl Priority {
 /// When a step runs without `--full`.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum When {
-    Always,
-    /// If a file has changed whose path begins with a word of these lists.
-    Changed(&'static [&'static str]),
+    Gate,
+    /// If its own script has changed: a file whose path begins with one of these words.
+    Changed(&'static str),
     /// If a step that runs needs it.
     Needed,
     Never,
+    /// Like `Never`. It has fresh seeds each time, so `--continue` does not repeat it.
+    Sweep,
 }
 
 #[derive(Clone, Copy)]
@@ -90,135 +96,64 @@ pub(crate) struct CiStep {
     node_client: NodeClient,
     priority: Priority,
     pub(crate) when: When,
+    /// Whether the step checks the program of the packages instead of the debug program.
+    pub(crate) is_packaged: bool,
     run: fn() -> Result<()>,
 }
 
 impl CiStep {
-    /// Whether this is a slow step that depends on the file.
-    fn reads(&self, file: &str) -> bool {
-        let When::Changed(own) = self.when else { return false };
-        let lists = own.iter().chain([&paths::ALL_STEPS]);
-        lists.flat_map(|list| list.split(' ')).any(|path| file.starts_with(path))
-    }
-
-    fn pass_record(&self, cache: &Cache) -> Option<PathBuf> {
-        let When::Changed(_) = self.when else { return None };
-        cache.pass_record(&root(), self.name, |file| self.reads(file))
-    }
-
-    /// Returns the file that exists if the step has passed on this commit.
-    fn commit_record(&self, cache: &Cache, commit: &str) -> PathBuf {
-        cache.file(&format!("commit-passed-{}", self.name), commit)
-    }
-}
-
-/// Writes or removes the file that exists if a step has passed. `is_current` is false if the step's
-/// inputs have changed during the run.
-pub(crate) fn update_record(record: &Path, verdict: Verdict, is_current: bool) {
-    if verdict == Verdict::Failed {
-        _ = fs::remove_file(record);
-    } else if verdict == Verdict::Passed
-        && is_current
-        && let Err(error) = fs::write(record, "")
-    {
-        eprintln!("xtask: can't write {}: {error}", record.display());
-    }
-}
-
-/// The steps of one run.
-#[derive(Default)]
-pub(crate) struct Plan {
-    pub(crate) steps: Vec<CiStep>,
-    /// The names of all other steps, by the reason why they don't run.
-    left_out: BTreeMap<&'static str, Vec<&'static str>>,
-}
-
-impl Plan {
-    /// Returns the plan for a change of these files. With `None`, any file may have changed.
-    pub(crate) fn new(files: Option<&[String]>, has_passed: impl Fn(&CiStep) -> bool) -> Self {
-        let mut plan = Self::default();
-        for step in STEPS.iter().rev() {
-            let is_affected = files.is_none_or(|files| files.iter().any(|it| step.reads(it)));
-            let reason = match step.when {
-                _ if plan.steps.iter().any(|it| it.needs.contains(&step.name)) => None,
-                When::Changed(_) if !is_affected => Some("their files have not changed"),
-                When::Changed(_) if has_passed(step) => Some("passed before with the same files"),
-                When::Always | When::Changed(_) => None,
-                When::Needed => Some("no step needs them"),
-                When::Never => Some("only --full runs them"),
-            };
-            match reason {
-                Some(reason) => plan.left_out.entry(reason).or_default().insert(0, step.name),
-                None => plan.steps.insert(0, *step),
-            }
-        }
-        plan
-    }
-
-    /// Returns the plan for these steps and the steps that they need.
-    pub(crate) fn with_needs(mut names: Vec<&str>) -> Self {
-        for step in STEPS.iter().rev() {
-            if names.contains(&step.name) {
-                names.extend(step.needs);
-            }
-        }
-        let steps = STEPS.iter().filter(|step| names.contains(&step.name));
-        Self { steps: steps.copied().collect(), ..Self::default() }
-    }
-
-    /// Returns the plan for the steps that have not passed, and the steps that they need.
-    pub(crate) fn remaining(has_passed: impl Fn(&CiStep) -> bool) -> Self {
-        let names = STEPS.iter().filter(|step| !has_passed(step)).map(|step| step.name);
-        let mut plan = Self::with_needs(names.collect());
-        for step in STEPS.iter().filter(|step| plan.steps.iter().all(|it| it.name != step.name)) {
-            plan.left_out.entry("passed before on this commit").or_default().push(step.name);
-        }
-        plan
-    }
-
-    fn for_commit() -> Result<Self> {
-        let (cache, commit) = (Cache::open()?, changes::clean_commit(&root())?);
-        Ok(Self::remaining(|step| step.commit_record(&cache, &commit).exists()))
-    }
-
-    fn for_checkout() -> Result<Self> {
-        let cache = Cache::open()?;
-        let has_passed = |step: &CiStep| step.pass_record(&cache).is_some_and(|it| it.exists());
-        Ok(Self::new(changes::recent(&root())?.as_deref(), has_passed))
+    /// Whether the file belongs to the script of this slow step.
+    fn owns(&self, file: &str) -> bool {
+        matches!(self.when, When::Changed(own) if own.split(' ').any(|path| file.starts_with(path)))
     }
 }
 
 pub(crate) fn help() -> String {
     let steps = STEPS.iter().map(|step| {
         let tier = match step.when {
-            When::Always => "quick",
-            When::Changed(_) | When::Needed => "slow",
-            When::Never => "--full",
+            When::Gate => "gate",
+            When::Changed(_) | When::Needed | When::Never => "slow",
+            When::Sweep => "sweep",
         };
-        format!("  {:18} {tier:7} {}\n", step.name, step.about)
+        format!("  {:20} {tier:6} {}\n", step.name, step.about)
     });
     HELP.to_owned() + &steps.collect::<String>()
 }
 
+/// Runs the gate, or all steps. A source archive has no checkout, and keeps no passes.
+fn gate_or_full(option: Option<&str>) -> Result<()> {
+    let is_clone = root().join(".git").exists();
+    let checkout = is_clone.then(|| Checkout::of(&root(), &cache::folder()?)).transpose()?;
+    let has_passed = |step: &CiStep| checkout.as_ref().is_some_and(|it| it.has_passed(step));
+    if option == Some("--full") {
+        checkout.iter().try_for_each(|it| it.forget_passes(false))?;
+    }
+    let (plan, again) = match option {
+        None => (Plan::gate(&changes::recent(&root())?, has_passed), ".ci/run"),
+        Some(_) => (Plan::full(has_passed), ".ci/run --continue"),
+    };
+    run_plan(&plan, checkout.as_ref(), again)
+}
+
 pub(crate) fn ci(arguments: &[&str]) -> Result<()> {
     let (with_needs, names) = match arguments {
-        [] => return run_plan(&Plan::for_checkout()?),
-        ["--full"] => return run_plan(&Plan { steps: STEPS.to_vec(), ..Plan::default() }),
-        ["--continue"] => return run_plan(&Plan::for_commit()?),
+        [] | ["--full" | "--continue"] => return gate_or_full(arguments.first().copied()),
+        ["--full", "--continue"] => return gate_or_full(Some("--continue")),
         ["--plan"] => {
-            Plan::for_checkout()?.steps.iter().for_each(|step| println!("{}", step.name));
+            let plan = Plan::gate(&changes::recent(&root())?, |_| false);
+            plan.steps.iter().for_each(|step| println!("{}", step.name));
             return Ok(());
         }
         ["--only"] => return Err(usage("--only needs a step")),
-        ["--only", names @ ..] => (false, names.to_vec()),
-        names => (true, names.to_vec()),
+        ["--only", names @ ..] => (false, names),
+        names => (true, names),
     };
     if let Some(name) = names.iter().find(|name| STEPS.iter().all(|step| step.name != **name)) {
         return Err(usage(format!("there is no step {name:?}")));
     }
-    let plan = Plan::with_needs(names.clone());
+    let plan = Plan::named(names);
     if with_needs && plan.steps.len() > 1 {
-        return run_plan(&plan);
+        return run_plan(&plan, None, &format!("cargo xtask ci {}", names.join(" ")));
     }
     fs::create_dir_all(target("ci"))?;
     let mut result = Ok(());
@@ -239,8 +174,11 @@ fn read_log(step: &CiStep) -> String {
     String::from_utf8_lossy(&fs::read(log(step)).unwrap_or_default()).into_owned()
 }
 
-fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
-    let (xtask, cache) = (env::current_exe()?, Cache::open()?);
+/// Runs the steps in the checkout, or else in this folder. `again` is the command for after a fix.
+pub(crate) fn run_plan(plan: &Plan, checkout: Option<&Checkout>, again: &str) -> Result<()> {
+    let Plan { steps, left_out } = plan;
+    // This path names the running program, also after another build of xtask.
+    let xtask = PathBuf::from(format!("/proc/{}/exe", process::id()));
     fs::create_dir_all(target("ci/logs"))?;
     steps.iter().try_for_each(|step| fs::write(log(step), ""))?;
     // A step has its own process group, in which sudo can't ask for a password. If this fails, the
@@ -248,20 +186,11 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     if steps.iter().any(|step| step.name == "apt") && command("id -u").read()? != "0" {
         _ = ci(&["--only", "apt"]);
     }
-    let records: BTreeMap<_, _> =
-        steps.iter().map(|it| (it.name, it.pass_record(&cache))).collect();
-    let clean_commit = || changes::clean_commit(&root()).ok();
-    let (commit, has_changed) = (clean_commit(), AtomicBool::new(false));
-    let outcomes = schedule(steps, |step| {
-        let verdict = run_step(&xtask, step);
-        if let Some(record) = &records[step.name] {
-            update_record(record, verdict, step.pass_record(&cache).as_ref() == Some(record));
-        }
-        if let Some(commit) = &commit {
-            // A change that is undone later may still be in the build.
-            has_changed.fetch_or(clean_commit().as_ref() != Some(commit), Ordering::Relaxed);
-            let is_current = !has_changed.load(Ordering::Relaxed);
-            update_record(&step.commit_record(&cache, commit), verdict, is_current);
+    let lanes = thread::available_parallelism().map_or(1, usize::from);
+    let outcomes = schedule(steps, lanes, |step| {
+        let verdict = run_step(&xtask, step, checkout);
+        if let Some(Err(error)) = checkout.map(|it| it.record(step, verdict)) {
+            eprintln!("xtask: can't record the result of {}: {error}", step.name);
         }
         verdict
     });
@@ -275,13 +204,14 @@ fn run_plan(Plan { steps, left_out }: &Plan) -> Result<()> {
     let failed = rows.iter().filter(|(_, outcome, _)| outcome.verdict == Verdict::Failed);
     let failed = failed.map(|(name, ..)| *name).collect::<Vec<_>>().join(" ");
     if !failed.is_empty() {
-        return Err(Error::other(format!("ci: failed; repeat it: cargo xtask ci {failed}")));
+        return Err(Error::other(format!("ci: failed: {failed}; after a fix, run `{again}`")));
     }
     println!("ci: passed");
     Ok(())
 }
 
-fn run_step(xtask: &Path, step: &CiStep) -> Verdict {
+#[expect(clippy::disallowed_methods, reason = "the clock of a node is not needed here")]
+fn run_step(xtask: &Path, step: &CiStep, checkout: Option<&Checkout>) -> Verdict {
     /// The number of lines that a step which has passed prints of its log.
     const LINES: usize = 25;
     println!("==== {}: started", step.name);
@@ -289,15 +219,26 @@ fn run_step(xtask: &Path, step: &CiStep) -> Verdict {
     let mut process = step.priority.command();
     // A script's background job ignores SIGINT, but checks stop programs with that signal.
     process.args(["env", "--default-signal=INT"]);
-    process.env("CARGO_MANIFEST_DIR", root().join("xtask")).args(["bash", "-c", &timed]);
+    let folder = checkout.map_or_else(root, |it| it.folder.clone());
+    if let Some(checkout) = checkout {
+        let packaged = step.is_packaged.then(|| folder.join("target").join(PACKAGED_PROGRAM));
+        checkout.enter(&mut process).envs(packaged.map(|it| ("WAXWING_BIN", it)));
+    }
+    process.env("CARGO_MANIFEST_DIR", folder.join("xtask")).args(["bash", "-c", &timed]);
+    let start = Instant::now();
     let result = run_in_group(process.arg(xtask).args(["ci", "--only", step.name]), &log(step));
     let log = read_log(step);
-    let (verdict, lines) = (Verdict::of(&result, &log), log.lines().collect::<Vec<_>>());
+    let (mut verdict, lines) = (Verdict::of(&result, &log), log.lines().collect::<Vec<_>>());
+    // A release needs each of its checks.
+    if step.is_packaged && verdict == Verdict::NotRun {
+        verdict = Verdict::Failed;
+    }
     let (text, first) = match result {
         Err(error) if verdict == Verdict::Failed => (format!("FAILED: {error}"), 0),
         _ => (verdict.text().to_owned(), lines.len().saturating_sub(LINES)),
     };
-    println!("\n==== {}: {text}\n{}\n", step.name, lines[first..].join("\n"));
+    let time = minutes(start.elapsed());
+    println!("\n==== {} ({time}): {text}\n{}\n", step.name, lines[first..].join("\n"));
     verdict
 }
 

@@ -38,7 +38,7 @@ Commands:
   bench    Measure speed and memory
   fuzz     Fuzz the parsers
   package  Build the program and the packages of a release
-  release  Run all checks, date the changelog, and record the files of this version
+  release  Build and check the packages, and record the files of this version
 
 `cargo xtask COMMAND --help` describes a command. Paths are relative to the repository.
 ";

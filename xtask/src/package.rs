@@ -61,7 +61,8 @@ pub(crate) fn package(mut arguments: &[&str]) -> Result<()> {
     command("scripts/packages/build.sh").arg(out).args(binaries).replace()
 }
 
-fn build(triple: &str) -> Result<PathBuf> {
+/// Builds the program for a target, and returns its path.
+pub(crate) fn build(triple: &str) -> Result<PathBuf> {
     let tools = target("release-tools");
     if !tools.join("bin/cargo-zigbuild").exists() {
         python().args(["-m", "venv"]).arg(&tools).run()?;

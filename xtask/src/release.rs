@@ -1,32 +1,32 @@
 //! The command `release`.
 //!
-//! Invariant: a version is released once, from a commit that has passed all checks.
+//! Invariant: a version is released once, from a commit whose packages have passed the checks. The
+//! user's files change only after the last check.
 
 use std::fs;
-use std::hash::{BuildHasher as _, RandomState};
 use std::io::{Error, Result};
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::changes::clean_commit;
-use crate::ci::cache::{Cache, write_atomically};
-use crate::ci::steps::SIMULATION_VARIABLE;
-use crate::runs::optimized_simulation;
+use crate::ci::checkout::Checkout;
+use crate::ci::plan::Plan;
+use crate::ci::steps::PACKAGED_PROGRAM;
+use crate::ci::{cache, run_plan};
 use crate::shell::{Run as _, command, program, usage};
 use crate::workspace::{names_in, root, target};
 
 pub(crate) const HELP: &str = "\
 Prepares the release of the current commit, with the version in Cargo.toml.
 
-Usage: cargo xtask release
+Usage: cargo xtask release [--trial] [--continue]
 
-The command runs 2,000 simulations of history with fresh seeds, all steps of `cargo xtask ci`, and
-`cargo xtask bench instructions`. It then dates the entry in CHANGELOG.md, adds the version to
-docs/upgrading.md, and records files in testdata for the tests of later versions. It commits and
-publishes nothing. testdata/released/README.md has all steps of a release.
+  --trial     do everything, but change no file in this folder
+  --continue  after an interruption or a fix: omit the slow steps that have passed
 
-A second run omits the steps that have passed on the same commit, and the sweep if the same program
-has passed one. Delete ~/.cache/waxwing-ci to repeat them.
+The command runs the gate, builds the packages once, and checks their program. It then dates the
+entry in CHANGELOG.md, adds the version to docs/upgrading.md, records files in testdata, and tests
+those. The packages are in target/packages. It commits and publishes nothing.
+testdata/released/README.md has all steps of a release.
 ";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -35,51 +35,49 @@ const CHANGELOG: &str = "CHANGELOG.md";
 const VERSIONS_PAGE: &str = "docs/upgrading.md";
 const VERSIONS_HEAD: &str = "| Version | Commit | Database schema |\n| --- | --- | --- |\n";
 const SCHEMA_SOURCE: &str = "crates/database/src/schema.rs";
-/// The seeds that simulate history, without those that CI runs.
-const HISTORY_SEEDS: Range<u64> = 1_100_000..3_000_000;
-const SWEPT: u64 = 2_000;
+/// The tests that read the recorded files.
+const RECORDED_TESTS: &str = "cargo xtask test -- released:: recorded_frames schema::";
 
 pub(crate) fn release(arguments: &[&str]) -> Result<()> {
-    if let [argument, ..] = arguments {
-        return Err(usage(format!("unknown argument {argument:?}")));
+    if let Some(other) = arguments.iter().find(|it| !["--trial", "--continue"].contains(it)) {
+        return Err(usage(format!("unknown argument {other:?}")));
     }
+    let is_trial = arguments.contains(&"--trial");
     let commit = clean_commit(&root())?;
     check_unreleased(&names_in(Path::new(RELEASES))?, &fs::read_to_string(CHANGELOG)?)?;
-    // The sweep comes first: its cases are new, so it is the most likely check to fail.
-    let simulation = swept_simulation()?;
-    command("cargo xtask ci --continue").env(SIMULATION_VARIABLE, simulation).run()?;
-    // An earlier run may have passed these steps in another checkout.
-    command("cargo xtask ci build pip").run()?;
-    command("cargo xtask bench instructions").env("PYTHON", target("ci/venv/bin/python")).run()?;
-    if clean_commit(&root())? != commit {
-        return Err(Error::other("the commit changed during the checks; run the command again"));
+    let checkout = Checkout::of(&root(), &cache::folder()?)?;
+    if !arguments.contains(&"--continue") {
+        checkout.forget_passes(true)?;
     }
-    record(&commit).map_err(|error| {
-        Error::other(format!("{error}; undo the changes in `git status` before you try again"))
-    })?;
+    let again = format!("cargo xtask release{} --continue", if is_trial { " --trial" } else { "" });
+    run_plan(&Plan::release(|step| checkout.has_passed(step)), Some(&checkout), &again)?;
+    if clean_commit(&checkout.folder)? != commit {
+        return Err(Error::other(format!("the commit changed before the checks; run `{again}`")));
+    }
+    record(&checkout, &commit)?;
+    checkout.enter(&mut command(RECORDED_TESTS)).run()?;
+    checkout.forget_passes(true)?;
+    if is_trial {
+        checkout.enter(&mut command("sh -c")).arg("git reset -q --hard && git clean -qfd").run()?;
+        println!("The trial of version {VERSION} has passed. No file has changed.");
+        return Ok(());
+    }
+    if clean_commit(&root())? != commit {
+        return Err(Error::other(format!("the commit changed during the checks; run `{again}`")));
+    }
+    adopt(&checkout, &root(), &target(""))?;
     println!("Version {VERSION} is commit {commit}. Commit the changes in `git status`.");
     Ok(())
 }
 
-/// Returns a copy of the optimized simulation. The cache has the last program that passed a sweep.
-fn swept_simulation() -> Result<PathBuf> {
-    let (built, swept) = (optimized_simulation()?, Cache::open()?.file("swept-simulation", ()));
-    // The build of `ci` replaces the program with an unoptimized one.
-    let copy = target("optimized-simulation");
-    fs::copy(built, &copy)?;
-    if swept.exists() && fs::read(&swept)? == fs::read(&copy)? {
-        println!("sweep: not run (the same program has passed one)");
-    } else {
-        program(&copy).args(["sweep", &first_seed().to_string(), &SWEPT.to_string()]).run()?;
-        write_atomically(&swept, |to| fs::copy(&copy, to).map(drop))?;
-    }
-    Ok(copy)
-}
-
-/// Returns a random seed at which a sweep begins.
-fn first_seed() -> u64 {
-    HISTORY_SEEDS.start
-        + RandomState::new().hash_one(()) % (HISTORY_SEEDS.end - HISTORY_SEEDS.start - SWEPT)
+/// Copies the recorded files to a clone, and the packages to its build folder.
+pub(crate) fn adopt(checkout: &Checkout, clone: &Path, target: &Path) -> Result<()> {
+    const COPY: &str = r#"
+        rm -rf "$1/packages"
+        cp -r target/packages "$1"
+        git add --all
+        git diff-index --cached --binary --patch HEAD | git -C "$0" apply --whitespace=nowarn"#;
+    checkout.enter(&mut command("sh -ec")).arg(COPY).args([clone, target]).read().map(drop)
 }
 
 fn check_unreleased(releases: &[String], changelog: &str) -> Result<()> {
@@ -97,38 +95,38 @@ fn undated_heading() -> String {
     format!("\n## {VERSION}\n")
 }
 
-/// Writes all files of the release, with the program and the Python that `ci` has prepared.
-fn record(commit: &str) -> Result<()> {
-    let (name, node) = (format!("{VERSION}-{commit}"), target("debug/waxwing"));
-    let schema = record_schema(&node)?;
-    program(target("ci/venv/bin/python"))
-        .arg("scripts/checks/released_state.py")
-        .args([node, Path::new(RELEASES).join(&name)])
-        .run()?;
+/// Writes all files of the release into the checkout, with the packaged program.
+fn record(checkout: &Checkout, commit: &str) -> Result<()> {
+    let (name, folder) = (format!("{VERSION}-{commit}"), &checkout.folder);
+    let node = folder.join("target").join(PACKAGED_PROGRAM);
+    let schema = record_schema(folder, &node)?;
+    let mut python = program(folder.join("target/ci/venv/bin/python"));
+    python.arg("scripts/checks/released_state.py").args([node, Path::new(RELEASES).join(&name)]);
+    checkout.enter(&mut python).run()?;
     // The folder exists only if this version has new frames.
-    let frames = Path::new("testdata/frames").join(VERSION);
+    let frames = folder.join("testdata/frames").join(VERSION);
     if frames.exists() {
         fs::rename(&frames, frames.with_file_name(&name))?;
     }
     let row = format!("| {VERSION} | `{commit}` | {schema} |\n");
-    edit(VERSIONS_PAGE, VERSIONS_HEAD, &format!("{VERSIONS_HEAD}{row}"))?;
+    edit(&folder.join(VERSIONS_PAGE), VERSIONS_HEAD, &format!("{VERSIONS_HEAD}{row}"))?;
     let date = command("date -u +%F").read()?;
-    edit(CHANGELOG, &undated_heading(), &format!("\n## {VERSION} - {date}\n"))
+    edit(&folder.join(CHANGELOG), &undated_heading(), &format!("\n## {VERSION} - {date}\n"))
 }
 
 /// Writes the program's SQL schema, and returns its version.
-fn record_schema(node: &Path) -> Result<u32> {
-    let version = schema_version(&fs::read_to_string(SCHEMA_SOURCE)?)
+fn record_schema(folder: &Path, node: &Path) -> Result<u32> {
+    let version = schema_version(&fs::read_to_string(folder.join(SCHEMA_SOURCE))?)
         .ok_or_else(|| Error::other(format!("{SCHEMA_SOURCE} has no constant VERSION")))?;
     let printed = program(node).args(["database", "migrate", "--print"]).read()? + "\n";
     // The first line is a comment of the command.
     let sql: String = printed.split_inclusive('\n').skip(1).collect();
     let file = format!("testdata/schemas/{version}.sql");
-    if fs::read_to_string(&file).is_ok_and(|released| released != sql) {
+    if fs::read_to_string(folder.join(&file)).is_ok_and(|released| released != sql) {
         let fault = format!("the schema differs from {file}; raise VERSION in {SCHEMA_SOURCE}");
         return Err(Error::other(fault));
     }
-    fs::write(file, sql)?;
+    fs::write(folder.join(file), sql)?;
     Ok(version)
 }
 
@@ -136,10 +134,10 @@ fn schema_version(source: &str) -> Option<u32> {
     source.split_once("const VERSION: i32 = ")?.1.split_once(';')?.0.parse().ok()
 }
 
-fn edit(file: &str, old: &str, new: &str) -> Result<()> {
+fn edit(file: &Path, old: &str, new: &str) -> Result<()> {
     let text = fs::read_to_string(file)?;
     if !text.contains(old) {
-        return Err(Error::other(format!("{file} lacks the text {old:?}")));
+        return Err(Error::other(format!("{} lacks the text {old:?}", file.display())));
     }
     fs::write(file, text.replacen(old, new, 1))
 }

@@ -25,7 +25,7 @@ The runner is cargo-nextest if it is installed, and `cargo test` if not. In a ru
 tests that wait run beside tests that compute. The command ends with the time of each phase.
 
 The long simulations run the seeds of earlier bugs, and search for injected bugs. The command leaves
-them out if it has no arguments. CI and the filter `long_simulations` run them.
+them out if it has no arguments. `.ci/run --full` and the filter `long_simulations` run them.
 
 The tests in tests/database start their own PostgreSQL and PgBouncer. They run with the crates
 `waxwing` and `database`. The command installs missing programs with apt, through sudo if need be.
@@ -65,7 +65,7 @@ const TOOLS: [(Need, &str); 4] = [
     (OPENSSL, "connections::sslmode"),
 ];
 
-/// The module of `simulation/tests/seeds` that a run of all tests leaves to CI.
+/// The module of `simulation/tests/seeds` that a run of all tests leaves out.
 pub(crate) const LONG_SIMULATIONS: &str = "long_simulations";
 
 /// Packages whose tests start `waxwing` or the simulation as a process.

@@ -1,6 +1,6 @@
 //! Tests of xtask, and of the rule that a command runs every script.
 
-mod cache;
+mod checkout;
 mod platforms;
 mod tiers;
 
@@ -12,7 +12,7 @@ use std::{env, fs, process};
 
 use crate::ci::report::{Verdict, failure};
 use crate::ci::run_in_group;
-use crate::ci::schedule::{LANES, NodeClient, schedule};
+use crate::ci::schedule::{ALL_LANES, NodeClient, schedule};
 use crate::ci::steps::{STEPS, step};
 use crate::package::newest_glibc;
 use crate::shell::{Run as _, command};
@@ -50,10 +50,17 @@ fn named_files(text: &str) -> BTreeSet<String> {
     names
 }
 
-/// A linter does not run the scripts that it reads.
-fn without_linted(text: &str) -> String {
-    let Some((before, rest)) = text.split_once("const TYPED_SCRIPTS") else { return text.into() };
-    before.to_owned() + rest.split_once(';').unwrap().1
+/// Removes the lists that name scripts without running them: those of linters, and of own scripts.
+fn without_lists(text: &str) -> String {
+    let constants = ["TYPED_SCRIPTS", "LINTED_MODULES", "CONTRACT", "TROUBLES", "DEPLOYMENT"];
+    let lists = constants.map(|name| (format!("const {name}: &str"), ';'));
+    let mut text = text.to_owned();
+    for (start, end) in lists.into_iter().chain([(".if_changed(".to_owned(), ')')]) {
+        while let Some((before, rest)) = text.split_once(&start) {
+            text = before.to_owned() + rest.split_once(end).unwrap().1;
+        }
+    }
+    text
 }
 
 #[test]
@@ -64,11 +71,10 @@ fn every_script_is_run_by_a_command() {
     // Python finds these files of packages by their names.
     unused.retain(|it| !["__init__.py", "__main__.py", "hatch_build.py"].contains(&&*name(it)));
     let mut used = Vec::from_iter(files(&root().join("xtask/src"), &["rs"]));
-    // This file names scripts without running them.
-    used.retain(|file| !file.ends_with("ci/paths.rs"));
+    used.retain(|file| !file.to_string_lossy().contains("xtask/src/tests"));
     used.extend(files(&root().join("cluster-tests/examples"), &["rs"]));
     while let Some(file) = used.pop() {
-        let named = named_files(&without_linted(&fs::read_to_string(file).unwrap()));
+        let named = named_files(&without_lists(&fs::read_to_string(file).unwrap()));
         unused.retain(|script| {
             let is_used = named.contains(&name(script));
             used.extend(is_used.then(|| script.clone()));
@@ -119,11 +125,11 @@ fn steps_need_only_earlier_steps() {
 
 #[test]
 fn failed_step_skips_only_steps_that_need_it() {
-    let step = |name| step(name, "", || Ok(())).lanes(LANES);
+    let step = |name| step(name, "", || Ok(())).lanes(ALL_LANES);
     let steps =
         [step("fails"), step("b").needs(&["fails"]), step("c").needs(&["b"]), step("passes")];
     let started = Mutex::new(Vec::new());
-    let outcomes = schedule(&steps, |step| {
+    let outcomes = schedule(&steps, 2, |step| {
         started.lock().unwrap().push(step.name);
         if step.name == "fails" { Verdict::Failed } else { Verdict::Passed }
     });
@@ -140,12 +146,12 @@ fn free_lane_goes_to_next_possible_step() {
         step("reads").node_client(NodeClient::Read),
         step("first"),
         step("second"),
-        step("alone").lanes(LANES),
+        step("alone").lanes(ALL_LANES),
         step("last"),
     ];
     let (sender, second_has_run) = mpsc::channel();
     let second_has_run = Mutex::new(second_has_run);
-    let outcomes = schedule(&steps, |step| {
+    let outcomes = schedule(&steps, 2, |step| {
         let has_passed = match step.name {
             "builds" => {
                 second_has_run.lock().unwrap().recv_timeout(Duration::from_secs(30)).is_ok()

@@ -24,9 +24,6 @@ COUNTS = ROOT / "crates/hot-paths/requests.json"
 TOLERANCE = 1.15
 ROUNDS = 5
 IDLE_SECONDS = 4
-#: The timer function that the counts leave out, because its work comes in rare, large pieces. Only
-#: an unoptimized program has the name. In an optimized one, the work is small.
-UNCOUNTED = "waxwing_memory::return_free_memory::{{closure}}::{{closure}}"
 PARTS = {
     "http": "HTTP publish",
     "redis": "Redis publish",
@@ -68,7 +65,6 @@ def count(node: Node, request: Callable[[], object], requests: int) -> int:
 def count_all(program: Path, only: list[str], requests: int) -> dict[str, int]:
     with temporary_nodes(1) as [node], ExitStack() as stack:
         valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={node.folder}/calls"]
-        valgrind += [f"--toggle-collect={UNCOUNTED}", "--collect-atstart=yes"]
         launch, users = node.launch, (f"u{number}" for number in itertools.count())
         with patch.object(node, "launch", lambda command: launch([*valgrind, *command])):
             site = Site(program, [node], "--threads=1", "--limits-handshake=5m")
@@ -108,19 +104,21 @@ def count_all(program: Path, only: list[str], requests: int) -> dict[str, int]:
 def measure(program: Path, report: Report, only: list[str], requests: int, update: bool) -> None:
     """Instructions of single requests, which hardly depend on the machine.
 
-    Each profile has its own stored counts. They are compared only with the same compiler, target
-    and C library. --update stores new ones. The parts for gRPC need Waxwing's Python package.
+    The stored counts are those of the packaged program. They are compared only with an optimized
+    program, and the same compiler, target and C library. --update stores new ones. The parts for
+    gRPC need Waxwing's Python package.
     """
-    counts, profile = count_all(program, only, requests), program.parent.name
-    current, profiles = {**environment(), "requests": requests}, json.loads(COUNTS.read_text())
-    stored = profiles.get(profile, {})
-    known = stored["instructions"] if stored.get("of") == current else {}
+    is_optimized = program.parent.name != "debug"
+    if update and not is_optimized:
+        raise Failed("only the counts of an optimized program are stored; run without --dev")
+    counts, stored = count_all(program, only, requests), json.loads(COUNTS.read_text())
+    current = {**environment(), "requests": requests}
+    known = stored["instructions"] if is_optimized and stored["of"] == current else {}
     if update:
         known = {**known, **counts}
-        profiles[profile] = {"of": current, "instructions": known}
-        COUNTS.write_text(json.dumps(profiles, indent=2) + "\n")
+        COUNTS.write_text(json.dumps({"of": current, "instructions": known}, indent=2) + "\n")
     elif not known:
-        progress(f"comparison: not run (the stored counts of {profile} are of {stored.get('of')})")
+        progress(f"comparison: not run (it needs an optimized program, and {stored['of']})")
     elif missing := counts.keys() - known.keys():
         raise Failed(f"no count is stored for {', '.join(sorted(missing))}; run with --update")
     for name, instructions in counts.items():

@@ -38,9 +38,9 @@ function signalGroup(child, name) {
 export class Application {
   children = [];
 
-  // `sources` has the folder `clients`. `workerFlags` follow the worker's command.
-  constructor({ kind, program, sources, browser, workerFlags }) {
-    Object.assign(this, { kind, program, browser, workerFlags, clients: join(sources, "clients") });
+  // `sources` has the folder `clients`.
+  constructor({ kind, program, sources, browser }) {
+    Object.assign(this, { kind, program, browser, clients: join(sources, "clients") });
     this.folder = mkdtempSync(join(tmpdir(), `waxwing-untidy-${kind}-`));
     // Under root, PostgreSQL runs as another user.
     chmodSync(this.folder, 0o755);
@@ -105,7 +105,7 @@ export class Application {
   }
 
   async withWorker(env, use) {
-    const worker = await this.launchWithPackage([...KINDS[this.kind].worker, ...this.workerFlags], env);
+    const worker = await this.launchWithPackage(KINDS[this.kind].worker, env);
     await use(worker).finally(() => this.end(worker));
   }
 

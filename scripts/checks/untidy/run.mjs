@@ -10,10 +10,6 @@
 // Each FOLDER has `clients`, and the first one is the version under test. The script builds a client
 // for Node.js that has no `dist`. PYTHON names a Python with Django and the client's dependencies,
 // and CHROMIUM a browser other than Debian's. Needs PostgreSQL. A failed application keeps its folder.
-//
-// One exception: the released Python package of 0.4.0 starts several processes and kills one after a
-// cancel, which no node can mend. Its worker gets `--processes 0`.
-// The first FOLDER never gets this flag.
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -68,9 +64,7 @@ for (const [at, sources] of folders.map(it => realpathSync(it)).entries()) {
   if (!existsSync(join(client, "dist"))) await test(`the client of ${version} builds`, () => build(client));
   await Promise.all(Object.keys(KINDS).map(kind => {
     const title = `${kind} with the package of ${version}`;
-    const workerFlags = kind === "django" && version === "0.4.0" ? ["--processes", "0"] : [];
-    if (workerFlags.length) console.log(`${title}: the worker gets --processes 0, because no node can mend that package`);
-    return use(title, new Application({ kind, program: resolve(program), sources, browser, workerFlags }));
+    return use(title, new Application({ kind, program: resolve(program), sources, browser }));
   }));
 }
 await browser.close();

@@ -1,5 +1,5 @@
 //! Repeats the seeds of earlier bugs, and searches for each injected bug. These simulations take
-//! minutes, so `cargo xtask test` leaves them to CI.
+//! minutes, so `cargo xtask test` leaves them to `.ci/run --full`.
 
 use std::process::Command;
 

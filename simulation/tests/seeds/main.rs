@@ -1,4 +1,4 @@
-//! A few simulations for every test run, and the long ones for CI. `cargo xtask sim` runs many.
+//! A few simulations for every test run, and the long ones. `cargo xtask sim` runs many.
 //!
 //! A simulation keeps one core busy for some seconds, so each seed has a test of its own.
 
@@ -11,7 +11,11 @@ use std::sync::LazyLock;
 
 use serde_json::{Value, json};
 
-static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| cluster_tests::binary::example("simulation"));
+/// The simulation's program. `SIMULATION_BIN` can name an optimized one.
+static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| match std::env::var_os("SIMULATION_BIN") {
+    Some(program) => program.into(),
+    None => cluster_tests::binary::example("simulation"),
+});
 
 /// Runs `simulation run SEED FLAGS` and returns its verdict.
 fn verdict(seed: u64, flags: &[&str]) -> Value {

@@ -4,34 +4,40 @@
 use std::fs;
 use std::io::{Error, Result};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use super::cache::{Cache, write_atomically};
-use super::steps::{eslint, node, python_script, script};
+use super::cache;
+use super::steps::{node, python_script, script};
 use crate::apt::{self, optional};
 use crate::shell::{Run as _, command, is_not_run, not_run};
 use crate::workspace::{names_in, target};
 
+/// The first release with clients.
+const OLDEST_CLIENTS: Releases = Releases::Commit("dead7dc0");
+/// Release 0.2.0, whose clients know no public address.
+const BEFORE_PUBLIC_ADDRESS: Releases = Releases::Commit("e086df64");
+/// Release 0.3.0, for which the untidy applications are written.
+const OLDEST_UNTIDY: Releases = Releases::Commit("aa30eb8a");
+
 /// The releases that a step checks.
 #[derive(Clone, Copy)]
-pub(super) enum Releases {
+enum Releases {
+    All,
     Latest,
-    Older,
-    /// The releases from this version on.
-    Since([u32; 3]),
+    Commit(&'static str),
 }
 
 impl Releases {
     /// Runs `check` for each release whose commit this clone has.
     fn each(self, mut check: impl FnMut(&Release) -> Result<()>) -> Result<()> {
-        let all = Release::all()?;
-        let (older, latest) = all.split_at(all.len().saturating_sub(1));
-        let releases = match self {
-            Self::Latest => latest,
-            Self::Older => older,
-            Self::Since(version) => &all[all.partition_point(|it| *it.version < version[..])..],
-        };
+        let mut releases = Release::all()?;
+        match self {
+            Self::All => {}
+            Self::Latest => releases = Vec::from_iter(releases.pop()),
+            Self::Commit(commit) => releases.retain(|it| it.commit == commit),
+        }
         let mut result = Err(not_run());
-        for release in releases {
+        for release in &releases {
             let commit = &release.commit;
             if command("git cat-file -e").arg(format!("{commit}^{{commit}}")).succeeds() {
                 check(release)?;
@@ -41,6 +47,12 @@ impl Releases {
             }
         }
         result
+    }
+
+    /// Adds the sources of each release that this clone has to the arguments of a check.
+    fn add_sources(self, purpose: &str, check: &mut Command) -> Result<()> {
+        let added = self.each(|release| release.extract(purpose).map(|it| _ = check.arg(it)));
+        added.or_else(|error| if is_not_run(&error) { Ok(()) } else { Err(error) })
     }
 }
 
@@ -84,11 +96,11 @@ impl Release {
 pub(super) fn build() -> Result<()> {
     let folder = target("ci/released/target");
     Releases::Latest.each(|release| {
-        let cached = Cache::open()?.file(&format!("waxwing-{}", release.commit), ());
+        let cached = cache::file("waxwing", &release.commit)?;
         if !cached.exists() {
             let mut cargo = command("cargo build --locked --bin waxwing --target-dir");
             cargo.arg(&folder).current_dir(release.extract("program")?).run()?;
-            write_atomically(&cached, |to| fs::copy(folder.join("debug/waxwing"), to).map(drop))?;
+            cache::copy_atomically(&folder.join("debug/waxwing"), &cached)?;
         }
         fs::create_dir_all(target("ci/released"))?;
         fs::copy(cached, release.program()).map(drop)
@@ -96,10 +108,12 @@ pub(super) fn build() -> Result<()> {
 }
 
 pub(super) fn interface() -> Result<()> {
-    Release::all()?.iter().try_for_each(|release| {
-        let released = release.files.join("interface.txt");
-        script("scripts/checks/interface.py").arg(node()).arg("--released").arg(released).run()
-    })
+    let mut program = script("scripts/checks/interface.py");
+    program.arg(node()).arg("--released");
+    program.args(Release::all()?.iter().map(|release| release.files.join("interface.txt")));
+    let mut clients = python_script("scripts/checks/released_clients.py items");
+    Releases::All.add_sources("items", &mut clients)?;
+    program.run().and(clients.run())
 }
 
 pub(super) fn upgrade() -> Result<()> {
@@ -132,25 +146,26 @@ pub(super) fn rollback() -> Result<()> {
     })
 }
 
-pub(super) fn clients(releases: Releases) -> Result<()> {
+fn clients(releases: Releases, check: &str, program: Option<&Path>) -> Result<()> {
     releases.each(|release| {
-        let sources = release.extract("clients")?;
-        // The first release has no clients.
-        if !sources.join("clients").exists() {
-            return Ok(());
-        }
-        python_script("scripts/checks/released_clients.py").args([node(), sources]).run()
+        let mut script = python_script("scripts/checks/released_clients.py");
+        script.arg(check).args(program).arg(release.extract("clients")?).run()
     })
+}
+
+pub(super) fn latest_clients() -> Result<()> {
+    clients(Releases::Latest, "tests", Some(&node()))
+}
+
+pub(super) fn older_clients() -> Result<()> {
+    let oldest = clients(OLDEST_CLIENTS, "tests", Some(&node()));
+    oldest.and(clients(BEFORE_PUBLIC_ADDRESS, "public-address", None))
 }
 
 pub(super) fn untidy() -> Result<()> {
     let mut check = script("scripts/checks/untidy/run.mjs");
     check.arg(node()).arg(".");
-    let extracted = Releases::Since([0, 3, 0]).each(|release| {
-        check.arg(release.extract("untidy")?);
-        Ok(())
-    });
-    // A shallow clone can still check the current packages.
-    let extracted = extracted.or_else(|error| if is_not_run(&error) { Ok(()) } else { Err(error) });
-    extracted.and(eslint("scripts/checks/untidy/**")).and(check.run())
+    OLDEST_UNTIDY.add_sources("untidy", &mut check)?;
+    Releases::Latest.add_sources("untidy", &mut check)?;
+    check.run()
 }

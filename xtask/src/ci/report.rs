@@ -77,14 +77,14 @@ pub(crate) fn failure(log: &str) -> Vec<&str> {
 /// Prints a row for each name, outcome and log of a step, the checks that have not run, and how
 /// steps have failed.
 pub(super) fn print(steps: &[(&str, Outcome, String)]) {
-    println!("{:18} {:>6} {:>6} {:>6}  result", "step", "start", "time", "CPU");
+    println!("{:20} {:>6} {:>6} {:>6}  result", "step", "start", "time", "CPU");
     for (name, Outcome { verdict, start, end }, log) in steps {
         let [start, took, cpu] = [*start, *end - *start, cpu_time(log)].map(minutes);
-        println!("{name:18} {start:>6} {took:>6} {cpu:>6}  {}", verdict.text());
+        println!("{name:20} {start:>6} {took:>6} {cpu:>6}  {}", verdict.text());
     }
     let end = steps.iter().map(|(_, outcome, _)| outcome.end).max().unwrap_or_default();
     let cpu = steps.iter().map(|(_, _, log)| cpu_time(log)).sum();
-    println!("{:18} {:>13} {:>6}\n", "all", minutes(end), minutes(cpu));
+    println!("{:20} {:>13} {:>6}\n", "all", minutes(end), minutes(cpu));
     for (name, _, log) in steps {
         checks_not_run(log).for_each(|line| println!("{name}: {}", line.trim()));
     }

@@ -1,7 +1,7 @@
 //! Decides when each step starts.
 //!
-//! Invariant: the running steps use at most [`LANES`] lanes, and none of them uses the client for
-//! Node.js while another one builds it.
+//! Invariant: the running steps use at most one lane for each processor, and none of them uses the
+//! client for Node.js while another one builds it.
 
 use std::sync::mpsc;
 use std::thread;
@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 use super::CiStep;
 use super::report::{Outcome, Verdict};
 
-/// One lane for each processor. Checks with nodes have time limits, so each of them takes a lane.
-pub(crate) const LANES: usize = 2;
+/// Checks with nodes have time limits, so each of them takes a lane, or all of them.
+pub(crate) const ALL_LANES: usize = usize::MAX;
 
 /// What a step does with `clients/typescript/dist`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,11 @@ pub(crate) enum NodeClient {
 
 /// Runs each step as soon as its needs and the running steps allow. Earlier steps come first.
 #[expect(clippy::disallowed_methods, reason = "the clock of a node is not needed here")]
-pub(crate) fn schedule(steps: &[CiStep], run: impl Fn(&CiStep) -> Verdict + Sync) -> Vec<Outcome> {
+pub(crate) fn schedule(
+    steps: &[CiStep],
+    lanes: usize,
+    run: impl Fn(&CiStep) -> Verdict + Sync,
+) -> Vec<Outcome> {
     let begin = Instant::now();
     let mut starts: Vec<Option<Duration>> = vec![None; steps.len()];
     let mut outcomes: Vec<Option<Outcome>> = vec![None; steps.len()];
@@ -38,9 +42,9 @@ pub(crate) fn schedule(steps: &[CiStep], run: impl Fn(&CiStep) -> Verdict + Sync
                 let (None, Some(needs)) = (starts[index], needs) else { continue };
                 let is_running = |it: &usize| starts[*it].is_some() && outcomes[*it].is_none();
                 let mut running = (0..steps.len()).filter(is_running).map(|it| &steps[it]);
-                let free = LANES - running.clone().map(|it| it.lanes).sum::<usize>();
+                let free = lanes - running.clone().map(|it| it.lanes.min(lanes)).sum::<usize>();
                 // Later steps must not keep a step from getting all lanes.
-                are_lanes_reserved |= step.lanes > free;
+                are_lanes_reserved |= step.lanes.min(lanes) > free;
                 if step.lanes > 0 && are_lanes_reserved || running.any(|it| collide(it, step)) {
                     continue;
                 }

@@ -1,21 +1,23 @@
 //! The steps of `cargo xtask ci`.
 
 use std::ffi::OsString;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io::Result;
-use std::path::{Path, PathBuf};
+use std::ops::Range;
+use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs};
 
-use super::cache::Cache;
-use super::paths::{CLIENTS, DEPLOYMENT, RELEASES, SERVER};
-use super::released::Releases::{Latest, Older};
-use super::schedule::{LANES, NodeClient};
-use super::{CiStep, Priority, When, released};
+use super::schedule::ALL_LANES;
+use super::schedule::NodeClient::{self, Built, Read};
+use super::{CiStep, Priority, When, cache, released};
 use crate::apt::{self, Need, optional, required};
+use crate::runs::{self, OPTIMIZED_SIMULATION};
 use crate::shell::{Run as _, command, not_run, path_with, program};
-use crate::suite;
-use crate::workspace::{root, target};
+use crate::workspace::{host, root, target};
+use crate::{package, suite};
 
+/// A step of the gate.
 pub(crate) const fn step(
     name: &'static str,
     about: &'static str,
@@ -28,9 +30,15 @@ pub(crate) const fn step(
         lanes: 0,
         node_client: NodeClient::Unused,
         priority: Priority::Normal,
-        when: When::Always,
+        when: When::Gate,
+        is_packaged: false,
         run,
     }
+}
+
+/// A step that starts nodes.
+const fn check(name: &'static str, about: &'static str, run: fn() -> Result<()>) -> CiStep {
+    step(name, about, run).needs(&["build", "pip", "npm"]).lanes(1)
 }
 
 impl CiStep {
@@ -49,19 +57,13 @@ impl CiStep {
         self
     }
 
-    const fn if_needed(mut self) -> Self {
-        self.when = When::Needed;
+    const fn when(mut self, when: When) -> Self {
+        self.when = when;
         self
     }
 
-    const fn if_changed(mut self, lists: &'static [&'static str]) -> Self {
-        self.when = When::Changed(lists);
-        self
-    }
-
-    const fn only_full(mut self) -> Self {
-        self.when = When::Never;
-        self
+    const fn if_changed(self, own_script: &'static str) -> Self {
+        self.when(When::Changed(own_script))
     }
 
     const fn idle(mut self) -> Self {
@@ -75,222 +77,191 @@ impl CiStep {
     }
 }
 
-const TOOLS: &[&str] = &["build", "pip", "npm"];
-
 /// Checks with nodes spend most of their time waiting. The idle steps compile and simulate then.
-/// The steps that need both lanes come first, and then the long ones, so that no lane stays empty.
+/// The steps that need all lanes come first, and then the long ones, so that no lane stays empty.
 pub(crate) const STEPS: &[CiStep] = &[
     step("apt", "install packages of Debian", || apt::install(DEBIAN)),
     step("pip", "install packages for Python", pip).needs(&["apt"]),
     step("npm", "install packages for Node.js", npm).needs(&["apt"]),
     step("deny", "licences, sources and advisories of dependencies", deny),
     step("build", "build the program, the examples and the tests", build),
-    step("proto", "the code that is generated from proto/", proto).if_changed(&[SERVER]).last(),
-    step("instructions", "instruction counts of the hot paths", instructions)
-        .if_changed(&[SERVER])
-        .needs(&["apt"])
-        .last(),
-    step("script-lints", "format, lints and types of Python scripts", script_lints)
-        .needs(&["pip"])
+    step("proto", "the code that is generated from proto/", proto).last(),
+    step("script-lints", "format, lints and types of scripts", script_lints)
+        .needs(&["pip", "npm"])
         .idle(),
     step("site", "build the manual in target/site, and check its links", site).needs(&["apt"]),
-    step("simulation", "simulate 20 clusters", || simulation("120", "20")).needs(&["build"]).last(),
-    step("links", "frames, writes and bytes of a visit on 8 busy nodes", links)
-        .if_changed(&[SERVER])
-        .needs(&["build"])
-        .last(),
-    step("long-simulation", "simulate 120 more clusters", || simulation("0", "120"))
-        .only_full()
-        .needs(&["build"])
-        .last(),
-    step("latest-program", "build the latest release", released::build).if_needed().idle(),
-    step("rust-gateway", "lint and build the example of a gateway", rust_gateway)
-        .if_needed()
-        .idle(),
     step("lints", "format and clippy", lints).idle(),
     step("docs", "the documentation of the code", docs).needs(&["lints"]).idle(),
+    step("workflow", "the workflow for GitHub", workflow).if_changed(".github/"),
+    step("latest-program", "build the latest release", released::build).when(When::Needed).idle(),
+    step("rust-gateway", "lint and build a gateway", rust_gateway).when(When::Needed).idle(),
+    step("optimized-program", "build the program of the packages", || {
+        package::build(&host()?).map(drop)
+    })
+    .when(When::Needed)
+    .needs(&["apt"])
+    .idle(),
+    step("optimized-simulation", "build the fast simulation", || {
+        runs::optimized_simulation().map(drop)
+    })
+    .when(When::Needed)
+    .idle(),
+    step("instructions", "instruction counts of the hot paths", instructions)
+        .if_changed("scripts/checks/instructions.py crates/hot-paths/src/ crates/hot-paths/instr")
+        .needs(&["apt"])
+        .last(),
+    step("links", "frames, writes and bytes of a visit on 8 busy nodes", links)
+        .if_changed("simulation/src/visits.rs simulation/src/traffic.rs")
+        .needs(&["build"])
+        .last(),
+    step("seeds", "the seeds of earlier bugs, and the search for injected bugs", seeds)
+        .if_changed("simulation/tests/seeds/long_simulations.rs simulation/regressions.txt")
+        .needs(&["build", "optimized-simulation"])
+        .last(),
+    step("sweep", "140 fresh seeds, and some of each other kind", || sweep(0..1_000_000, 140))
+        .when(When::Sweep)
+        .needs(&["optimized-simulation"])
+        .last(),
+    step("history-sweep", "2,000 fresh seeds of history", || sweep(1_000_000..3_000_000, 2_000))
+        .when(When::Sweep)
+        .needs(&["optimized-simulation"])
+        .last(),
+    step("oldest-rust", "build with the oldest supported Rust", oldest_rust)
+        .when(When::Never)
+        .last(),
     step("platforms", "cargo check for macOS and for ARM", platforms)
-        .only_full()
+        .if_changed("scripts/checks/rustc-without-sdk.sh")
         .needs(&["docs"])
         .idle(),
-    step("tests", "all tests but the long simulations", tests)
+    check("tests", "all tests but the long simulations", tests)
         .needs(&["build", "apt"])
-        .lanes(LANES),
-    // Waits for `tests`, because with its low priority it could hold Cargo's lock for a long time.
-    step("seeds", "the long simulations, which also search for injected bugs", seeds)
-        .needs(&["tests"])
-        .last(),
-    step("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
-        .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
-        .needs(TOOLS)
-        .lanes(LANES),
-    step("starters", "waxwing new, until the board is in two windows", starters)
-        .only_full()
-        .needs(TOOLS)
-        .lanes(LANES),
-    step("memory", "stalled clients and a crowd in 256 MiB", || python("scripts/checks/memory.py"))
-        .only_full()
-        .needs(TOOLS)
-        .lanes(LANES),
+        .lanes(ALL_LANES),
+    check("build-packages", "build all packages in target/packages", build_packages)
+        .when(When::Needed)
+        .needs(&["optimized-program", "pip", "npm"])
+        .node_client(Built),
+    check("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
+        .if_changed("scripts/checks/balancer.py")
+        .lanes(ALL_LANES),
+    check("starters", "waxwing new, until the board is in two windows", starters)
+        .if_changed("scripts/checks/web-clients/starters.mjs scripts/checks/web-clients/board.mjs")
+        .lanes(ALL_LANES),
+    check("memory", "stalled clients and a crowd in 256 MiB", || {
+        python("scripts/checks/memory.py")
+    })
+    .if_changed("scripts/checks/memory.py")
+    .lanes(ALL_LANES),
     // In its rush of joins, a node of the debug build needs a processor of its own.
-    step("handlers", "handlers in Python, JavaScript and PHP", handlers)
-        .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
-        .needs(TOOLS)
-        .lanes(LANES),
-    step("contract", "the same scenarios for all four clients", contract)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(LANES)
-        .node_client(NodeClient::Read),
-    step("troubles", "steady load meets one trouble, on each client and port", troubles)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(LANES)
-        .node_client(NodeClient::Read),
-    step("dashboard", "300 sources on a slow line behind haproxy", dashboard)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(LANES)
-        .node_client(NodeClient::Read),
-    step("typescript", "the client for Node.js and browsers", typescript)
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Built),
-    step("python", "the Python client", || run("clients/python/scripts/check.sh"))
-        .needs(TOOLS)
-        .lanes(1),
-    step("go", "the Go client", || run("clients/go/scripts/check.sh"))
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(&["build", "apt"])
-        .lanes(1),
-    step("browsers", "phoenix.js, supabase-js, pages", browsers).needs(TOOLS).lanes(1),
-    step("production", "the starters on one host and on a platform", production)
-        .only_full()
-        .needs(TOOLS)
-        .lanes(1),
-    step("systemd", "bad releases, a rollback and a reboot under systemd", systemd)
-        .only_full()
-        .needs(&["build", "pip"])
-        .lanes(1),
-    step("packages", "build and install all packages", packages)
-        .only_full()
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Built),
-    step("clients", "clients of other projects", foreign_clients)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(1),
-    step("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(1),
-    step("latest-clients", "the clients of the latest release", || released::clients(Latest))
-        .if_changed(&[SERVER, CLIENTS, RELEASES])
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Read),
-    step("untidy", "applications of 0.3.0 with the packages since then", released::untidy)
-        .if_changed(&[SERVER, CLIENTS, RELEASES])
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Read),
-    step("older-clients", "the clients of the older releases", || released::clients(Older))
-        .only_full()
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Read),
-    step("jobs", "jobs and the outbox under faults", || {
-        python("scripts/checks/database_faults.py")
+    check("handlers", "handlers in Python, JavaScript and PHP", handlers)
+        .if_changed("scripts/checks/handlers/")
+        .lanes(ALL_LANES),
+    check("contract", "the same scenarios for all four clients", || contract(""))
+        .if_changed(CONTRACT)
+        .lanes(ALL_LANES)
+        .node_client(Read),
+    check("troubles", "steady load and one trouble, on each client and port", || {
+        contract("--load")
     })
-    .if_changed(&[SERVER, CLIENTS])
-    .needs(TOOLS)
-    .lanes(1)
-    .node_client(NodeClient::Read),
-    step("workers", "jobs that compute, hang, leak, fork and crash", || {
-        python("scripts/checks/database_workers.py")
+    .if_changed(TROUBLES)
+    .lanes(ALL_LANES)
+    .node_client(Read),
+    check("dashboard", "300 sources on a slow line behind haproxy", dashboard)
+        .if_changed("clients/typescript/test/browser/dashboard.mjs")
+        .lanes(ALL_LANES)
+        .node_client(Read),
+    check("typescript", "the client for Node.js and browsers", typescript).node_client(Built),
+    check("python", "the Python client", || run("clients/python/scripts/check.sh")),
+    check("go", "the Go client", || run("clients/go/scripts/check.sh")).needs(&["build", "apt"]),
+    check("browsers", "phoenix.js, supabase-js, pages", browsers)
+        .if_changed("scripts/checks/web-clients/"),
+    check("production", "the starters on one host and on a platform", production)
+        .if_changed("scripts/checks/deploy_starters.py"),
+    check("systemd", "bad releases, a rollback and a reboot under systemd", systemd)
+        .if_changed("scripts/checks/deploy_systemd.py"),
+    check("packages", "install all packages", || run("scripts/packages/install-test.sh"))
+        .if_changed("scripts/packages/")
+        .needs(&["build-packages"]),
+    check("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
+        .if_changed("scripts/checks/clients scripts/checks/reflection_client.py"),
+    check("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
+        .if_changed("scripts/checks/frameworks/"),
+    check("latest-clients", "the clients of the latest release", released::latest_clients)
+        .if_changed("scripts/checks/released_clients.py"),
+    check("older-clients", "the clients of the oldest release", released::older_clients)
+        .if_changed("scripts/checks/released_clients.py"),
+    check("untidy", "applications of 0.3.0 with three versions of the clients", released::untidy)
+        .if_changed("scripts/checks/untidy/")
+        .node_client(Read),
+    check("jobs", "jobs and the outbox under faults", jobs)
+        .if_changed("scripts/checks/database_faults.py scripts/checks/database_run/")
+        .node_client(Read),
+    check("workers", "jobs that compute, hang, leak, fork and crash", workers)
+        .if_changed("scripts/checks/database_workers.py scripts/checks/database_run/rough")
+        .node_client(Read),
+    check("state", "topics with state under faults", || python("scripts/checks/state_faults.py"))
+        .if_changed("scripts/checks/state_faults.py scripts/checks/database_run/auction")
+        .node_client(Read),
+    check("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
+        .if_changed("scripts/checks/changes_policies.py scripts/checks/database_run/policies"),
+    check("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
+        .if_changed(DEPLOYMENT),
+    check("rollback", "bad changes of a deployment", released::rollback)
+        .if_changed("scripts/checks/deploy_rollback.py")
+        .needs(WITH_LATEST),
+    check("alerts", "the alert rules under faults", || python("scripts/checks/alerts.py"))
+        .if_changed("scripts/checks/alerts.py"),
+    check("upgrade", "from the latest release and back", released::upgrade)
+        .if_changed("scripts/checks/upgrade.py")
+        .needs(WITH_LATEST),
+    check("database-upgrade", "the same with jobs and state", released::database_upgrade)
+        .if_changed("scripts/checks/database_upgrade.py")
+        .needs(WITH_LATEST)
+        .node_client(Read),
+    check("gateways", "the gateways in Rust and Go through a drain and a kill", gateways)
+        .if_changed("scripts/checks/gateways.mjs examples/go-gateway/ examples/rust-gateway/src/")
+        .needs(&["rust-gateway", "build", "npm"]),
+    check("overlap", "deployments that overlap, under load", || {
+        python("scripts/checks/overlap.py")
     })
-    .if_changed(&[SERVER, CLIENTS])
-    .needs(TOOLS)
-    .lanes(1)
-    .node_client(NodeClient::Read),
-    step("state", "topics with state under faults", || python("scripts/checks/state_faults.py"))
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(1)
-        .node_client(NodeClient::Read),
-    step("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
-        .only_full()
-        .needs(TOOLS)
-        .lanes(1),
-    step("deployment", "the deployment files", || with_node("scripts/checks/deploy-test.sh"))
-        .if_changed(&[SERVER, CLIENTS, DEPLOYMENT])
-        .needs(TOOLS)
-        .lanes(1),
-    step("rollback", "bad changes of a deployment", released::rollback)
-        .only_full()
-        .needs(&["latest-program", "build", "pip", "npm"])
-        .lanes(1),
-    step("alerts", "the alert rules under faults", || python("scripts/checks/alerts.py"))
-        .only_full()
-        .needs(TOOLS)
-        .lanes(1),
-    step("upgrade", "from the latest release and back", released::upgrade)
-        .if_changed(&[SERVER, RELEASES])
-        .needs(&["latest-program", "build", "apt"])
-        .lanes(1),
-    step("database-upgrade", "the same with jobs and state", released::database_upgrade)
-        .if_changed(&[SERVER, CLIENTS, RELEASES])
-        .needs(&["latest-program", "build", "pip"])
-        .lanes(1)
-        .node_client(NodeClient::Read),
-    step("gateways", "the gateways in Rust and Go through a drain and a kill", gateways)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(&["rust-gateway", "build", "npm"])
-        .lanes(1),
-    step("overlap", "deployments that overlap, under load", || python("scripts/checks/overlap.py"))
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(&["build", "pip"])
-        .lanes(1)
-        .node_client(NodeClient::Read),
-    step("restarts", "stored topics across stops and kills", restarts)
-        .if_changed(&[SERVER, CLIENTS])
-        .needs(TOOLS)
-        .lanes(1),
-    step("openapi", "routes and answers against OpenAPI", || python("scripts/checks/openapi.py"))
-        .if_changed(&[SERVER])
-        .needs(&["build", "pip"])
-        .lanes(1),
-    step("cluster", "disks, groups, new nodes, TLS", || python("scripts/checks/cluster_checks.py"))
-        .if_changed(&[SERVER])
-        .needs(TOOLS)
-        .lanes(1),
-    step("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
-        .only_full()
-        .needs(TOOLS)
-        .lanes(1),
-    step("containers", "Compose with a real engine", || {
-        with_node("scripts/checks/compose-test.sh")
+    .if_changed("scripts/checks/overlap.py")
+    .node_client(Read),
+    check("restarts", "stored topics across stops and kills", restarts)
+        .if_changed("scripts/checks/restarts"),
+    check("openapi", "routes and answers against OpenAPI", || python("scripts/checks/openapi.py"))
+        .if_changed("scripts/checks/openapi.py"),
+    check("cluster", "disks, groups, new nodes, TLS", || {
+        python("scripts/checks/cluster_checks.py")
     })
-    .if_changed(&[SERVER, DEPLOYMENT])
-    .needs(TOOLS)
-    .lanes(1),
-    step("kubernetes", "the generated files and the chart on a real cluster", released::kubernetes)
-        .only_full()
-        .needs(&["latest-program", "build", "pip", "npm"])
-        .lanes(2),
-    step("requests", "instruction counts of complete requests", requests)
-        .if_changed(&[SERVER])
-        .needs(&["build", "pip"])
-        .lanes(1),
-    step("viewers", "calls and deltas for 300 viewers of a live page", viewers)
-        .only_full()
-        .needs(&["build", "pip"])
-        .lanes(1),
-    step("interface", "released commands, options, routes and metrics", released::interface)
-        .needs(&["build", "apt"])
-        .lanes(1),
+    .if_changed("scripts/checks/cluster_checks.py"),
+    check("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
+        .if_changed("scripts/checks/recipes/"),
+    check("containers", "Compose with an engine", || with_node("scripts/checks/compose-test.sh"))
+        .if_changed("scripts/checks/compose-"),
+    check("kubernetes", "the generated files and the chart on a cluster", released::kubernetes)
+        .if_changed("scripts/checks/deploy_kubernetes.py scripts/checks/kubernetes-cluster.sh")
+        .needs(WITH_LATEST)
+        .lanes(ALL_LANES),
+    check("requests", "instruction counts of requests to the packaged program", requests)
+        .if_changed("scripts/bench/measurements/instructions.py crates/hot-paths/requests.json")
+        .needs(&["build-packages"]),
+    check("viewers", "calls and deltas for 300 viewers of a live page", viewers)
+        .if_changed("scripts/bench/measurements/live"),
+    check("interface", "released commands, routes, metrics and items", released::interface),
 ];
+
+const WITH_LATEST: &[&str] = &["latest-program", "build", "pip", "npm"];
+
+// Script paths that are too long for the table. A change of a client runs the contract too.
+const CONTRACT: &str =
+    "scripts/checks/contract.py scripts/checks/client_contract/ clients/ crates/client/";
+const TROUBLES: &str = "scripts/checks/client_contract/troubles.py \
+    scripts/checks/client_contract/load.py scripts/checks/client_contract/ports.mjs";
+const DEPLOYMENT: &str = "scripts/checks/deploy-test.sh scripts/checks/deploy_generated.py \
+    scripts/checks/deploy_nodes.py scripts/checks/deploy_platform.py scripts/checks/deploy_proxies.py \
+    scripts/checks/deploy_settings.py scripts/checks/deploy_systemctl.sh";
+
+/// The program from the Debian package, in the build folder.
+pub(crate) const PACKAGED_PROGRAM: &str = "ci/unpacked/usr/bin/waxwing";
 
 const DEBIAN: &[Need] = &[
     required("python3 -c 'import ensurepip'", "python3 python3-venv"),
@@ -360,8 +331,14 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/deploy_rollback.py scripts/checks/deploy_kubernetes.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";
 
+/// The modules that follow the rules of the client for Node.js.
+const LINTED_MODULES: &str = "scripts/checks/frameworks/*.mjs scripts/checks/client_contract/*.mjs \
+    scripts/checks/recipes/*.mjs scripts/checks/untidy/**/*.mjs scripts/checks/gateways.mjs \
+    scripts/bench/clients/*.mjs";
+
+/// Returns the program under test.
 pub(super) fn node() -> PathBuf {
-    target("debug/waxwing")
+    env::var_os("WAXWING_BIN").map_or_else(|| target("debug/waxwing"), |it| root().join(it))
 }
 
 /// Returns a command that knows the program under test, and a Python with all packages.
@@ -397,6 +374,7 @@ fn pip() -> Result<()> {
     python_script("-m pip install --quiet -e clients/python[dev] -r scripts/requirements.txt")
         .args(["-r", "scripts/checks/recipes/requirements.txt"])
         .args(["griffe", "hatchling", "helm-python-sdk", "kubernetes-validate"])
+        .env("PIP_CONSTRAINT", root().join("scripts/constraints.txt"))
         .run()
 }
 
@@ -406,31 +384,34 @@ fn npm() -> Result<()> {
         .try_for_each(|folder| command("npm ci --no-audit --no-fund").current_dir(folder).run())
 }
 
-/// Installs a program of a Rust package if it is missing, and returns a `PATH` that has it.
-fn install_program(package: &str) -> Result<OsString> {
+/// Returns a `PATH` on which `probe` succeeds. Installs a package from conda-forge if need be.
+fn conda_program(package: &str, probe: &str) -> Option<OsString> {
     let folder = target("ci").join(package);
     let path = path_with(folder.join("bin"));
-    if !command(package).arg("--version").env("PATH", &path).succeeds() {
-        // conda-forge has the program. Cargo needs some minutes to build it.
-        let mut conda = command("micromamba create --quiet --yes -c conda-forge -p");
-        if conda.arg(&folder).arg(package).run().is_err() {
-            command("cargo install --locked --root").arg(&folder).arg(package).run()?;
-        }
-    }
-    Ok(path)
+    let is_there = || command("sh -c").arg(probe).env("PATH", &path).succeeds();
+    let mut conda = command("micromamba create --quiet --yes -c conda-forge -p");
+    (is_there() || conda.arg(&folder).arg(package).run().is_ok() && is_there()).then_some(path)
 }
 
-/// Runs a build of the workspace that writes to the folder `profile`.
-fn cached(name: &str, profile: &Path, build: impl FnOnce() -> Result<()>) -> Result<()> {
-    Cache::open()?.with_dependencies(name, Path::new("Cargo.lock"), profile, build)
+/// Like [`conda_program`], for a Rust package. Without micromamba, Cargo builds it in some minutes.
+fn install_program(package: &str) -> Result<OsString> {
+    let folder = target("ci").join(package);
+    if conda_program(package, &format!("{package} --version")).is_none() {
+        command("cargo install --locked --root").arg(&folder).arg(package).run()?;
+    }
+    Ok(path_with(folder.join("bin")))
 }
 
 fn build() -> Result<()> {
-    let build = |targets: &[&str]| suite::build("cargo build --workspace").args(targets).run();
-    cached("tests", &target("debug"), || {
-        build(&["--bins", "--examples", "--tests"])?;
-        build(&[suite::DATABASE_TESTS])
-    })
+    suite::build("cargo build --workspace --bins --examples --tests").run()?;
+    suite::build("cargo build --workspace").arg(suite::DATABASE_TESTS).run()
+}
+
+fn build_packages() -> Result<()> {
+    let (packages, unpacked) = (target("packages"), target("ci/unpacked"));
+    command("rm -rf").args([&packages, &unpacked]).run()?;
+    script("scripts/packages/build.sh").args([&packages, &package::build(&host()?)?]).run()?;
+    command("sh -c").arg(r#"dpkg-deb --extract "$0"/*.deb "$1""#).args([packages, unpacked]).run()
 }
 
 fn tests() -> Result<()> {
@@ -438,24 +419,51 @@ fn tests() -> Result<()> {
 }
 
 fn seeds() -> Result<()> {
-    command("cargo test --locked --workspace --test=seeds").arg(suite::LONG_SIMULATIONS).run()
+    let mut tests = command("cargo test --locked --workspace --test=seeds");
+    tests.arg(suite::LONG_SIMULATIONS).env("SIMULATION_BIN", target(OPTIMIZED_SIMULATION)).run()
+}
+
+/// Simulates `count` successive seeds, from a random place in `seeds`.
+fn sweep(seeds: Range<u64>, count: u64) -> Result<()> {
+    let first = seeds.start + RandomState::new().hash_one(()) % (seeds.end - seeds.start - count);
+    let numbers = [first, count].map(|it| it.to_string());
+    program(target(OPTIMIZED_SIMULATION)).arg("sweep").args(numbers).run()
 }
 
 fn proto() -> Result<()> {
     let mut cargo = command("cargo test --locked --manifest-path proto/generator/Cargo.toml");
-    cargo.arg("--target-dir").arg(target("proto"));
-    let lock_file = Path::new("proto/generator/Cargo.lock");
-    Cache::open()?.with_dependencies("proto", lock_file, &target("proto/debug"), || cargo.run())
+    cargo.arg("--target-dir").arg(target("proto")).run()
 }
 
 fn instructions() -> Result<()> {
-    cached("hot-paths", &target("dist"), || run("scripts/checks/instructions.py"))
+    run("scripts/checks/instructions.py")
 }
 
-fn foreign_clients() -> Result<()> {
-    let lock_file = Path::new("scripts/checks/clients/redis-rs/Cargo.lock");
-    let check = || run("scripts/checks/clients.sh");
-    Cache::open()?.with_dependencies("redis-rs", lock_file, &target("clients/debug"), check)
+fn workflow() -> Result<()> {
+    let Some(path) = conda_program("actionlint", "actionlint --version") else {
+        println!("actionlint: not run (install it, or micromamba)");
+        return Err(not_run());
+    };
+    command("actionlint .github/workflows/ci.yml").env("PATH", path).run()
+}
+
+fn oldest_rust() -> Result<()> {
+    const VERSION: &str = env!("CARGO_PKG_RUST_VERSION");
+    let probe = format!("rustc --version | grep '^rustc {VERSION}'");
+    let mut cargo = command("cargo");
+    if command("timeout 300 rustup toolchain install --profile minimal --no-self-update")
+        .arg(VERSION)
+        .succeeds()
+    {
+        cargo.arg(format!("+{VERSION}"));
+    } else if let Some(path) = conda_program(&format!("rust={VERSION}"), &probe) {
+        cargo.env("PATH", path);
+    } else {
+        println!("Rust {VERSION}: not run (neither rustup nor micromamba can install it)");
+        return Err(not_run());
+    }
+    cargo.args(["build", "--locked", "--workspace", "--bins", "--tests"]);
+    cargo.env("CARGO_TARGET_DIR", target("ci/oldest-rust")).run()
 }
 
 fn browsers() -> Result<()> {
@@ -489,19 +497,11 @@ fn script_lints() -> Result<()> {
     for verb in ["format --check", "check"] {
         python_script(&format!("{} --no-cache scripts/checks/untidy/django", ruff(verb))).run()?;
     }
+    const ESLINT: &str =
+        "clients/typescript/node_modules/.bin/eslint -c clients/typescript/eslint.config.mjs";
+    script(ESLINT).args(LINTED_MODULES.split(' ')).run()?;
     python_script("-m doctest scripts/bench/chart.py scripts/bench/measurements/compare.py")
         .env("PYTHONPATH", "scripts/checks:scripts/bench")
-        .run()
-}
-
-/// Names an optimized simulation, which is ten times as fast as that of the step `build`.
-pub(crate) const SIMULATION_VARIABLE: &str = "SIMULATION_BIN";
-
-fn simulation(first_seed: &str, count: &str) -> Result<()> {
-    // `cargo xtask sim` would wait for Cargo's lock.
-    let built = || target("debug/examples/simulation").into();
-    program(env::var_os(SIMULATION_VARIABLE).unwrap_or_else(built))
-        .args(["sweep", first_seed, count, "--jobs", "2"])
         .run()
 }
 
@@ -534,8 +534,7 @@ fn lints() -> Result<()> {
             .env("CARGO_TARGET_DIR", lint_target())
             .run()
     };
-    let both = || clippy("--all-targets").and(clippy(suite::DATABASE_TESTS));
-    run("cargo fmt --all --check").and(cached("lints", &lint_target().join("debug"), both))
+    run("cargo fmt --all --check").and(clippy("--all-targets")).and(clippy(suite::DATABASE_TESTS))
 }
 
 fn docs() -> Result<()> {
@@ -575,50 +574,46 @@ fn site() -> Result<()> {
 }
 
 fn frameworks() -> Result<()> {
-    eslint("scripts/checks/frameworks").and(with_node("scripts/checks/frameworks/run.mjs"))
+    with_node("scripts/checks/frameworks/run.mjs")
 }
 
-fn contract() -> Result<()> {
-    let linted = eslint("scripts/checks/client_contract").and(eslint("scripts/bench/clients"));
-    linted.and(python("scripts/checks/contract.py"))
-}
-
-fn troubles() -> Result<()> {
-    python("scripts/checks/contract.py --load")
+fn contract(options: &str) -> Result<()> {
+    let mut contract = python_script(&format!("scripts/checks/contract.py {options}"));
+    contract.arg(node()).env("RUST_DRIVER", target("debug/examples/driver")).run()
 }
 
 fn rust_gateway() -> Result<()> {
     install_linters()?;
-    let folder = Path::new("examples/rust-gateway");
-    let cargo =
-        |words| command(words).current_dir(folder).env("CARGO_TARGET_DIR", target("gateway")).run();
+    let cargo = |words| {
+        let mut cargo = command(words);
+        cargo.current_dir("examples/rust-gateway").env("CARGO_TARGET_DIR", target("gateway")).run()
+    };
     let all = ["cargo fmt --check", "cargo clippy --no-deps -- -Dwarnings", "cargo build"];
-    let (lock_file, build) = (folder.join("Cargo.lock"), || all.into_iter().try_for_each(cargo));
-    Cache::open()?.with_dependencies("gateway", &lock_file, &target("gateway/debug"), build)
+    all.into_iter().try_for_each(cargo)
 }
 
 fn gateways() -> Result<()> {
     const CHECK: &str = "scripts/checks/gateways.mjs";
     let (go, rust) = (target("ci/go-gateway"), target("gateway/debug/gateway"));
-    script(ESLINT).arg(CHECK).run()?;
     script("clients/go/scripts/build-gateway.sh").arg(&go).run()?;
     [go, rust].iter().try_for_each(|gateway| script(CHECK).arg(node()).arg(gateway).run())
 }
 
 fn recipes() -> Result<()> {
-    eslint("scripts/checks/recipes").and(with_node("scripts/checks/recipes/run.mjs"))
+    with_node("scripts/checks/recipes/run.mjs")
 }
 
-const ESLINT: &str =
-    "clients/typescript/node_modules/.bin/eslint -c clients/typescript/eslint.config.mjs";
+fn jobs() -> Result<()> {
+    python("scripts/checks/database_faults.py")
+}
 
-/// Lints the modules of a folder with the rules of the client for Node.js.
-pub(super) fn eslint(folder: &str) -> Result<()> {
-    script(ESLINT).arg(format!("{folder}/*.mjs")).run()
+fn workers() -> Result<()> {
+    python("scripts/checks/database_workers.py")
 }
 
 fn requests() -> Result<()> {
-    python_script("scripts/bench/run.py instructions --only http,redis,join --requests 50").run()
+    let mut count = python_script("scripts/bench/run.py instructions");
+    count.env("WAXWING_BIN", target(PACKAGED_PROGRAM)).run()
 }
 
 fn viewers() -> Result<()> {
@@ -645,15 +640,7 @@ fn systemd() -> Result<()> {
         optional("command -v systemd-nspawn", "systemd-container"),
     ])?;
     let inputs = (fs::read(SCRIPT)?, fs::read("/etc/os-release").ok());
-    python_script(SCRIPT).arg(Cache::open()?.file("debian", inputs)).arg(node()).run()
-}
-
-fn packages() -> Result<()> {
-    let folder = target("ci/packages");
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
-    }
-    script("scripts/packages/install-test.sh --binary").arg(node()).arg(folder).run()
+    python_script(SCRIPT).arg(cache::file("debian", inputs)?).arg(node()).run()
 }
 
 fn dashboard() -> Result<()> {
