@@ -39,7 +39,7 @@ Usage: cargo xtask ci                  the gate, and each slow step whose own sc
 
 The change is the difference from the upstream main. If there is none, it is the commits of the last
 24 hours. A slow step that has passed runs again only after a change of its own script, or with
---full. --continue also repeats the gate if any file has changed. It repeats no sweep.
+--full. --continue also repeats the gate if any file has changed. It repeats no finished sweep.
 
 Named steps run in this folder, and check WAXWING_BIN if it is set. The other runs of a clone copy
 its files to ~/.cache/waxwing-ci/checkout, which keeps its builds. So you can edit during a run. You

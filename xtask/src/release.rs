@@ -20,13 +20,13 @@ Prepares the release of the current commit, with the version in Cargo.toml.
 
 Usage: cargo xtask release [--trial] [--continue]
 
-  --trial     do everything, but change no file in this folder
+  --trial     run all checks, but write no release files and no packages into this folder
   --continue  after an interruption or a fix: omit the slow steps that have passed
 
 The command runs the gate, builds the packages once, and checks their program. It then dates the
 entry in CHANGELOG.md, adds the version to docs/upgrading.md, records files in testdata, and tests
 those. The packages are in target/packages. It commits and publishes nothing.
-testdata/released/README.md has all steps of a release.
+It needs root, and a clone without changes. testdata/released/README.md has all steps of a release.
 ";
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
