@@ -287,9 +287,9 @@ fn quoted<'a>(mut rest: &'a [u8], quote: u8, out: &mut Vec<u8>) -> Result<&'a [u
         rest = match (quote, rest) {
             (_, []) => return Err(FrameError::Quotes),
             (b'"', [b'\\', b'x', high, low, more @ ..])
-                if let (Some(high), Some(low)) = (hex(*high), hex(*low)) =>
+                if high.is_ascii_hexdigit() && low.is_ascii_hexdigit() =>
             {
-                out.push(high << 4 | low);
+                out.extend(hex(*high).zip(hex(*low)).map(|(high, low)| high << 4 | low));
                 more
             }
             (b'"', [b'\\', escaped, more @ ..]) => {

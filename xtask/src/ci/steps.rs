@@ -462,7 +462,7 @@ fn oldest_rust() -> Result<()> {
         println!("Rust {VERSION}: not run (neither rustup nor micromamba can install it)");
         return Err(not_run());
     }
-    cargo.args(["build", "--locked", "--workspace", "--bins", "--tests"]);
+    cargo.args(["build", "--locked", "--keep-going", "--workspace", "--bins", "--tests"]);
     cargo.env("CARGO_TARGET_DIR", target("ci/oldest-rust")).run()
 }
 
