@@ -23,8 +23,6 @@ const FAST = { bytesPerSecond: Infinity, roundTripMs: 300 };
 const SLOW = { bytesPerSecond: 50_000, roundTripMs: 100 };
 const FAST_SECONDS = 15;
 const AGE_MAX_S = 5;
-/** The simulated line runs in this process. A longer stall of the process makes the line slow. */
-const STALL_MAX_S = 1.5;
 
 const { values: options } = parseArgs({
   options: { proxy: { type: 'string', default: 'haproxy' }, seconds: { type: 'string', default: '120' }, screenshot: { type: 'string' } },
@@ -95,16 +93,15 @@ async function check(browser, line, url, name) {
   const far = await measure(tab, line, {}, FAST_SECONDS);
   show('round trip of 300 ms', far);
   stalls.disable();
-  const stall = stalls.max / 1e9;
-  const wasFast = stall <= STALL_MAX_S;
-  console.log(`${name}, fast line: ${wasFast ? 'checked' : 'not run'} (its longest stall was ${stall.toFixed(1)} s)`);
+  // The simulated line runs in this process. A stall of 2 s makes it slow, and causes gaps.
+  console.log(`${name}: the longest stall of the fast line was ${(stalls.max / 1e9).toFixed(1)} s`);
   const slow = await measure(tab, line, SLOW, Number(options.seconds));
   show('0.4 Mbit/s', slow);
   await tab.close();
   const promises = {
     'needs twice the slow line': Math.max(near.bytes, far.bytes) >= 2 * SLOW.bytesPerSecond,
     // A part reports no gaps. If it waited for each round trip, it would have half of its frames.
-    'skips nothing on a fast line': !wasFast || (near.gaps + far.gaps === 0 && far.frames >= 0.8 * near.frames),
+    'skips nothing on a fast line': near.gaps + far.gaps === 0 && far.frames >= 0.8 * near.frames,
     [`shows no value older than ${AGE_MAX_S} s`]: slow.age <= AGE_MAX_S,
     'has at most one gap for each topic': slow.gaps <= PUMPS,
     'keeps its connection': slow.connections === 1,
