@@ -205,8 +205,8 @@ limits! {
         setting size(4 * KIB..=64 * MIB);
 
     streams: u32 = 1_000, unit "streams per connection",
-        about "HTTP/2 streams of one client connection.",
-        at_limit "HTTP/2 refuses the next one.",
+        about "Sessions, subscriptions and watches on one gRPC connection. Other calls have 100 more streams.",
+        at_limit "the next one fails with too_many_streams. A proxy that sends X-Forwarded-For may use all streams.",
         setting count(1..=1_000_000) needs_restart;
 
     handshake: Duration = Duration::from_secs(10), unit "ms",

@@ -9,6 +9,7 @@
 
 mod cancellations;
 mod keep_alive;
+mod long_streams;
 mod request_body;
 mod response;
 
@@ -33,6 +34,7 @@ use waxwing_runtime::supervise::{Cancelled, Shutdown, Task};
 
 use self::cancellations::Cancellations;
 use self::keep_alive::KeepAlive;
+use self::long_streams::{LongStreams, SHORT_CALLS};
 use self::request_body::RequestBodies;
 use super::accept::{Caller, Connection, SEND_BUFFER_BYTES};
 use super::routes::Services;
@@ -96,6 +98,7 @@ struct Served {
     bodies: RequestBodies,
     cancellations: Arc<Cancellations>,
     keep_alive: KeepAlive,
+    long_streams: LongStreams,
     /// `None` after the GOAWAY.
     stop: Option<Cancelled>,
 }
@@ -106,6 +109,7 @@ impl Served {
         Self {
             keep_alive: KeepAlive::new(http2.ping_pong(), &limits, clock),
             cancellations: Arc::new(Cancellations::new(limits.streams)),
+            long_streams: LongStreams::new(limits.streams),
             bodies: RequestBodies::default(),
             stop: Some(Cancelled::new(stop)),
             http2,
@@ -151,9 +155,11 @@ impl Served {
     fn start_call(&mut self, request: Request<RecvStream>, mut respond: SendResponse<Bytes>) {
         let (head, stream) = request.into_parts();
         let (body, rest) = self.bodies.add(stream);
+        let is_long = LongStreams::applies_to(&head);
         let answer = self.services.call(&self.caller, Request::from_parts(head, Body::new(body)));
         let (cancellations, deps) = (self.cancellations.clone(), &self.services.deps);
         let clock = deps.clock;
+        let answer = if is_long { self.long_streams.admit(answer, clock) } else { answer };
         deps.supervisor.spawn_for_client(Task::GrpcCall, async move {
             let Ok(body) = response::begin(answer, &mut respond).await else {
                 return cancellations.note_cancelled(clock.now());
@@ -183,9 +189,9 @@ pub(super) fn silence_max(limits: &Limits) -> Duration {
 
 /// Sets every limit, because h2 disables some of them by default.
 fn builder(limits: &Limits) -> Builder {
-    let mut builder = Builder::new();
+    let (mut builder, streams) = (Builder::new(), limits.streams + SHORT_CALLS);
     builder
-        .max_concurrent_streams(limits.streams)
+        .max_concurrent_streams(streams)
         .initial_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_frame_size(HTTP2_FRAME_MAX)
@@ -195,7 +201,7 @@ fn builder(limits: &Limits) -> Builder {
         .data_frame_budget(usize::MAX)
         .max_pending_accept_reset_streams(usize::MAX)
         // A late frame of a stream that the node has reset is no error while h2 knows the stream.
-        .max_concurrent_reset_streams(KNOWN_RESETS_MIN.max(limits.streams as usize))
+        .max_concurrent_reset_streams(KNOWN_RESETS_MIN.max(streams as usize))
         .reset_stream_duration(silence_max(limits))
         .max_local_error_reset_streams(Some(ERROR_RESETS_MAX));
     builder

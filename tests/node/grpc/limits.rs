@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use cluster_tests::grpc::names;
 use cluster_tests::in_process::TestNode;
-use cluster_tests::wait::until;
+use cluster_tests::wait::{until, within};
 use waxwing_broker::SessionFilter;
 use waxwing_config::Limits;
 use waxwing_proto::v1;
+use waxwing_proto::v1::pub_sub_client::PubSubClient;
 use waxwing_proto::v1::request::Kind;
 
 /// Returns a subscribe request with 1,000 invalid topics. Its reply has an error for each.
@@ -77,4 +78,26 @@ async fn linger_is_limited_to_linger_max() {
         counts.attached + counts.lingering == 0
     })
     .await;
+}
+
+#[tokio::test]
+async fn stream_beyond_limit_fails_and_calls_continue() {
+    let node = TestNode::with_limits(Limits { streams: 2, ..Limits::default() }).await;
+    let mut calls = PubSubClient::new(node.channel().await);
+    let subscriber = calls.clone();
+    let subscribe = async |is_forwarded| {
+        let mut request = tonic::Request::new(names(&["t"], &[]));
+        if is_forwarded {
+            request.metadata_mut().insert("x-forwarded-for", "192.0.2.1".parse().unwrap());
+        }
+        within("the node answers", subscriber.clone().subscribe(request)).await
+    };
+    let (first, _second) = (subscribe(false).await.unwrap(), subscribe(false).await.unwrap());
+    let refusal = subscribe(false).await.unwrap_err();
+    assert!(refusal.message().contains("limits.streams, 2"), "{refusal}");
+    let publish = v1::PublishRequest { topic: "t".to_owned(), ..Default::default() };
+    within("the node answers", calls.publish(publish)).await.unwrap();
+    let _of_proxy = subscribe(true).await.unwrap();
+    drop(first);
+    subscribe(false).await.unwrap();
 }

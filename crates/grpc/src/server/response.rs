@@ -14,6 +14,7 @@ use http::Response;
 use http_body::{Body as _, Frame};
 use tonic::body::Body;
 
+use super::long_streams::Place;
 use crate::routes::Answer;
 
 /// Waits for the answer and sends its headers. Fails if the client has cancelled the call.
@@ -25,10 +26,10 @@ pub(super) async fn begin(
         Poll::Ready(Ok(response)) => Poll::Ready(Ok(response)),
         Poll::Pending => respond.poll_reset(cx).map(|reason| Err(h2::Error::from(reason?))),
     });
-    let (head, body) = response.await?.into_parts();
-    let is_done = body.is_end_stream();
+    let (mut head, body) = response.await?.into_parts();
+    let (is_done, place) = (body.is_end_stream(), head.extensions.remove());
     let stream = respond.send_response(Response::from_parts(head, ()), is_done)?;
-    Ok(SendBody { stream, body, waiting: None, is_done })
+    Ok(SendBody { stream, body, waiting: None, is_done, _place: place })
 }
 
 /// A future that sends the data and the trailers of a response.
@@ -38,13 +39,14 @@ pub(super) struct SendBody {
     /// Data that waits for the client's window. An idle stream must reserve none of that window.
     waiting: Option<Bytes>,
     is_done: bool,
+    _place: Option<Place>,
 }
 
 impl Future for SendBody {
     type Output = Result<(), h2::Error>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { stream, body, waiting, is_done } = self.get_mut();
+        let Self { stream, body, waiting, is_done, .. } = self.get_mut();
         while !*is_done {
             while waiting.is_some() && stream.capacity() == 0 {
                 ready!(stream.poll_capacity(cx)).ok_or(Reason::CANCEL)??;
