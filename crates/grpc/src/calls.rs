@@ -90,7 +90,7 @@ where
         linger: Some(Duration::ZERO),
         overlap: false,
     };
-    let (mut opened, response) = writing::response(caller.cut().clone(), None, join);
+    let (mut opened, frames) = writing::frames(caller.cut().clone(), None, join);
     let mut reader = FrameReader::new(request.into_body(), caller.cut().clone());
     let task = Task::Session(format!("grpc {address}"));
     deps.supervisor.clone().spawn_session(task, async move {
@@ -117,7 +117,7 @@ where
             }
         }
     });
-    Ok(response)
+    Ok(writing::response_from(frames))
 }
 
 /// Reads the first message. The call has only one.

@@ -18,6 +18,7 @@ use super::GrpcDeps;
 use super::codec::{Malformed, SessionRequest};
 use super::decode::{Decoder, Part, Run};
 use super::pending::{Ended, Pending, ReplyTargets};
+use super::pulse::Pulse;
 use super::reading::{FrameReader, ReadError};
 use super::session::status_of_reading;
 use super::subscriptions::ChangeRequest;
@@ -106,8 +107,13 @@ impl From<ReadError> for StreamEnd {
     }
 }
 
-pub(super) async fn run(deps: &GrpcDeps, mut request_reader: RequestReader, mut pending: Pending) {
-    let Err(end) = process_requests(deps, &mut request_reader, &mut pending).await;
+pub(super) async fn run(
+    deps: &GrpcDeps,
+    request_reader: &mut RequestReader,
+    mut pending: Pending,
+    pulse: &Pulse,
+) {
+    let Err(end) = process_requests(deps, request_reader, &mut pending, pulse).await;
     pending.flush();
     match end {
         StreamEnd::Ended => {}
@@ -134,6 +140,7 @@ async fn process_requests(
     deps: &GrpcDeps,
     request_reader: &mut RequestReader,
     pending: &mut Pending,
+    pulse: &Pulse,
 ) -> Result<std::convert::Infallible, StreamEnd> {
     let mut budget = YieldBudget::new(deps.clock);
     let (mut expected_keys, mut read_error) = (None, None::<Box<ReadError>>);
@@ -146,7 +153,11 @@ async fn process_requests(
         let frames = match request_reader.left.take() {
             Some(frames) => frames,
             None => {
-                match budget.next(pending.wait(request_reader.reader.read(limits.frame))).await?? {
+                let frames = {
+                    let read = pin!(request_reader.reader.read(limits.frame));
+                    budget.next(pending.wait(pulse.idle_until(read))).await??
+                };
+                match frames {
                     // The publishes that have arrived during a lookup share the next one.
                     Some(frames) if has_looked_up => {
                         let (all, error) = request_reader.reader.with_arrived(frames, limits.frame);

@@ -1,6 +1,7 @@
 //! `Session.Open`: one stream with one attachment. A task of its own reads the stream, so that a
 //! panic there ends only this session.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use http::Response;
@@ -16,7 +17,9 @@ use super::convert::{self, status};
 use super::decode::{Decoder, Part};
 use super::dispatch::{self, RequestReader};
 use super::joining::join_frames;
+use super::parts::{self, Parts};
 use super::pending::Pending;
+use super::pulse::Pulse;
 use super::reading::{FrameReader, ReadError};
 use super::routes::{Answer, in_own_task};
 use super::writing::{self, Opened};
@@ -33,12 +36,23 @@ fn open(Call { deps, caller, request }: Call) -> Result<Response<Body>, Status> 
     }
     let auth = convert::authenticate(deps.broker.authenticator(), request.headers())?;
     let address = caller.address.to_string();
-    let reader = FrameReader::new(request.into_body(), caller.cut().clone());
-    let (opened, mut response) = writing::response(caller.cut().clone(), Some(caller), join_frames);
+    let wants_parts = request.headers().contains_key(parts::HEADER);
+    let (pulse, cut) = (Arc::new(Pulse::default()), caller.cut().clone());
+    let body = pulse.clone().watch_upload(request.into_body(), deps.clock);
+    let reader = FrameReader::new(body, cut.clone());
+    let (opened, frames) = writing::frames(cut, Some((caller, pulse.clone())), join_frames);
+    // The response starts before the hello, so that clients can find a running node first.
+    let mut response = if wants_parts {
+        let mut response = writing::response_from(Parts::new(frames));
+        response.headers_mut().insert(parts::HEADER, 1.into());
+        response
+    } else {
+        writing::response_from(frames)
+    };
     // A larger message ends the stream, so clients must know the limit before they send.
     response.headers_mut().insert(waxwing_proto::FRAME_MAX_HEADER, deps.limits.get().frame.into());
     let (supervisor, task) = (deps.supervisor.clone(), Task::Session(format!("grpc {address}")));
-    supervisor.spawn_session(task, run(deps, auth, address, reader, opened));
+    supervisor.spawn_session(task, run(deps, auth, address, reader, opened, pulse));
     Ok(response)
 }
 
@@ -48,6 +62,7 @@ async fn run(
     address: String,
     reader: FrameReader,
     mut opened: Opened,
+    pulse: Arc<Pulse>,
 ) {
     let decoder = Decoder::new(auth.namespace().clone(), deps.router.hasher().clone());
     let mut request_reader = RequestReader::new(reader, decoder);
@@ -69,7 +84,9 @@ async fn run(
             }
             // If this fails, the client has disconnected, and its attachment has ended.
             if opened.send(Ok(pending.attachment.receiver())).is_ok() {
-                dispatch::run(&deps, request_reader, pending).await;
+                pulse
+                    .accompany(pin!(dispatch::run(&deps, &mut request_reader, pending, &pulse)))
+                    .await;
             }
         }
     }
@@ -137,7 +154,7 @@ pub(super) fn status_of_reading(error: &ReadError) -> Status {
 
 #[cfg(test)]
 mod tests {
-    fn size_returned<A, B, C, D, E, R>(_: fn(A, B, C, D, E) -> R) -> usize {
+    fn size_returned<A, B, C, D, E, F, R>(_: fn(A, B, C, D, E, F) -> R) -> usize {
         size_of::<R>()
     }
 

@@ -1,6 +1,7 @@
 //! The writing half of a stream. HTTP/2 takes events directly from the mailbox, without a task or a
 //! channel in between.
 
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -15,6 +16,7 @@ use waxwing_runtime::memory::Holding;
 use waxwing_runtime::supervise::Shutdown;
 
 use super::codec::EMPTY_FRAME;
+use super::pulse::Pulse;
 use super::{Caller, convert};
 
 /// HTTP/2 receives at most this much at once. Then other streams have their turn.
@@ -41,33 +43,39 @@ struct HeldSource {
     taken: Holding,
     connection: Shutdown,
     /// Set if the client continues to send on this stream.
-    sender: Option<Caller>,
+    sender: Option<(Caller, Arc<Pulse>)>,
 }
 
 impl FrameSource for HeldSource {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
         match (self.source.poll_next(cx), &self.source, &self.sender) {
-            (Poll::Pending, Source::Open { .. }, Some(sender)) => {
-                sender.poll_progress(cx).map(|()| Some(Ok(Bytes::from_static(EMPTY_FRAME))))
+            (Poll::Pending, Source::Open { .. }, Some((caller, pulse))) => {
+                if caller.poll_progress(cx).is_pending() {
+                    ready!(pulse.poll_due(cx));
+                }
+                pulse.note_sent();
+                Poll::Ready(Some(Ok(Bytes::from_static(EMPTY_FRAME))))
             }
             (next, _, sender) => next.map_ok(|bytes| {
-                sender.iter().for_each(Caller::note_sent);
+                if let Some((caller, pulse)) = sender {
+                    caller.note_sent();
+                    pulse.note_sent();
+                }
                 self.taken.track(bytes, &self.connection)
             }),
         }
     }
 }
 
-/// Returns a response that starts at once. It continues when `Opened` has received the result.
-pub(super) fn response(
+/// Returns the frames of a response. They begin when `Opened` has received the result.
+pub(super) fn frames(
     connection: Shutdown,
-    sender: Option<Caller>,
+    sender: Option<(Caller, Arc<Pulse>)>,
     join: JoinRuns,
-) -> (Opened, Response<Body>) {
+) -> (Opened, impl FrameSource + Unpin) {
     let (opened, opening) = oneshot::channel();
     let source = Source::Opening(opening, join);
-    let source = HeldSource { source, taken: Holding::default(), connection, sender };
-    (opened, response_from(source))
+    (opened, HeldSource { source, taken: Holding::default(), connection, sender })
 }
 
 pub(super) fn response_from(source: impl FrameSource + Unpin) -> Response<Body> {
