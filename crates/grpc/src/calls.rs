@@ -90,7 +90,7 @@ where
         linger: Some(Duration::ZERO),
         overlap: false,
     };
-    let (mut opened, frames) = writing::frames(caller.cut().clone(), None, join);
+    let (mut opened, frames) = writing::frames(caller.cut().clone(), None, false, join);
     let mut reader = FrameReader::new(request.into_body(), caller.cut().clone());
     let task = Task::Session(format!("grpc {address}"));
     deps.supervisor.clone().spawn_session(task, async move {

@@ -16,8 +16,8 @@ use super::codec::{Hello, SessionEncoder, SessionRequest};
 use super::convert::{self, status};
 use super::decode::{Decoder, Part};
 use super::dispatch::{self, RequestReader};
+use super::fragments::{self, Fragments};
 use super::joining::join_frames;
-use super::parts::{self, Parts};
 use super::pending::Pending;
 use super::pulse::Pulse;
 use super::reading::{FrameReader, ReadError};
@@ -25,6 +25,9 @@ use super::routes::{Answer, in_own_task};
 use super::writing::{self, Opened};
 
 pub(super) const NAME: &str = "waxwing.v1.Session";
+/// With this header, the response begins with an empty frame before the hello. nginx with TLS
+/// passes the headers of a response only together with data.
+const EARLY_FRAME_HEADER: &str = "x-waxwing-early-frame";
 
 pub(super) fn call(call: Call) -> Answer {
     in_own_task(|| open(call))
@@ -36,15 +39,17 @@ fn open(Call { deps, caller, request }: Call) -> Result<Response<Body>, Status> 
     }
     let auth = convert::authenticate(deps.broker.authenticator(), request.headers())?;
     let address = caller.address.to_string();
-    let wants_parts = request.headers().contains_key(parts::HEADER);
+    let wants_fragments = request.headers().contains_key(fragments::HEADER);
+    let wants_early_frame = request.headers().contains_key(EARLY_FRAME_HEADER);
     let (pulse, cut) = (Arc::new(Pulse::default()), caller.cut().clone());
     let body = pulse.clone().watch_upload(request.into_body(), deps.clock);
     let reader = FrameReader::new(body, cut.clone());
-    let (opened, frames) = writing::frames(cut, Some((caller, pulse.clone())), join_frames);
+    let (opened, frames) =
+        writing::frames(cut, Some((caller, pulse.clone())), wants_early_frame, join_frames);
     // The response starts before the hello, so that clients can find a running node first.
-    let mut response = if wants_parts {
-        let mut response = writing::response_from(Parts::new(frames));
-        response.headers_mut().insert(parts::HEADER, 1.into());
+    let mut response = if wants_fragments {
+        let mut response = writing::response_from(Fragments::new(frames));
+        response.headers_mut().insert(fragments::HEADER, 1.into());
         response
     } else {
         writing::response_from(frames)

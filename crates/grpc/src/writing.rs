@@ -44,10 +44,15 @@ struct HeldSource {
     connection: Shutdown,
     /// Set if the client continues to send on this stream.
     sender: Option<(Caller, Arc<Pulse>)>,
+    /// An empty frame comes first, before the attachment is open.
+    has_early_frame: bool,
 }
 
 impl FrameSource for HeldSource {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+        if std::mem::take(&mut self.has_early_frame) {
+            return Poll::Ready(Some(Ok(Bytes::from_static(EMPTY_FRAME))));
+        }
         match (self.source.poll_next(cx), &self.source, &self.sender) {
             (Poll::Pending, Source::Open { .. }, Some((caller, pulse))) => {
                 if caller.poll_progress(cx).is_pending() {
@@ -71,11 +76,12 @@ impl FrameSource for HeldSource {
 pub(super) fn frames(
     connection: Shutdown,
     sender: Option<(Caller, Arc<Pulse>)>,
+    has_early_frame: bool,
     join: JoinRuns,
 ) -> (Opened, impl FrameSource + Unpin) {
     let (opened, opening) = oneshot::channel();
     let source = Source::Opening(opening, join);
-    (opened, HeldSource { source, taken: Holding::default(), connection, sender })
+    (opened, HeldSource { source, taken: Holding::default(), connection, sender, has_early_frame })
 }
 
 pub(super) fn response_from(source: impl FrameSource + Unpin) -> Response<Body> {

@@ -14,10 +14,20 @@ use waxwing_proto::v1;
 use waxwing_proto::v1::control_client::ControlClient;
 use waxwing_proto::v1::presence_client::PresenceClient;
 use waxwing_proto::v1::pub_sub_client::PubSubClient;
+use waxwing_proto::v1::session_client::SessionClient;
 
 async fn next<T>(stream: &mut Streaming<T>) -> T {
     let message = within("a message arrives", stream.message()).await;
     message.expect("the stream has no error").expect("the stream continues")
+}
+
+#[tokio::test]
+async fn early_frame_precedes_the_hello_on_request() {
+    let node = TestNode::with_limits(Limits::default()).await;
+    let mut request = tonic::Request::new(futures_util::stream::pending::<v1::ClientFrame>());
+    request.metadata_mut().insert("x-waxwing-early-frame", 1.into());
+    let mut frames = SessionClient::new(node.channel().await).open(request).await.unwrap();
+    assert_eq!(next(frames.get_mut()).await, v1::ServerFrame::default());
 }
 
 #[tokio::test]

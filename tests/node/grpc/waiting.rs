@@ -45,6 +45,18 @@ async fn publish_passes_users_who_come_and_go() {
 }
 
 #[tokio::test]
+async fn delayed_session_receives_empty_frames() {
+    let (cluster, mut session) = two_nodes().await;
+    let links = [cluster.connections("a", "b"), cluster.connections("b", "a")];
+    links.iter().for_each(|link| link.hold());
+    let changes = [subscribe("room"), unsubscribe("room"), publish("room", "waits")];
+    session.send((1..).zip(changes).collect()).await;
+    // A quiet session would receive its first one after 10 seconds.
+    let frame = tokio::time::timeout(Duration::from_secs(9), session.frame()).await;
+    assert_eq!(frame.expect("an empty frame arrives").events, []);
+}
+
+#[tokio::test]
 async fn publish_follows_waiting_subscribe_to_its_topic() {
     let (_cluster, mut session) = two_nodes().await;
     let changes = [subscribe("room"), unsubscribe("room"), subscribe("room")];
