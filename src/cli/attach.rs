@@ -55,8 +55,10 @@ pub(super) async fn attach_with(
     change(&mut options);
     globals.warn_of_plaintext(&options.addresses);
     let tried = options.addresses.clone();
-    let connecting = Client::connect_with_key(options, current_key(globals));
-    match tokio::time::timeout(globals.timeout, connecting).await {
+    let connecting = Client::connect_with_key(options, globals.timeout, current_key(globals));
+    // The client's own error is better, because it names the step that was late.
+    let limit = globals.timeout.saturating_add(Duration::from_millis(300));
+    match tokio::time::timeout(limit, connecting).await {
         Ok(Ok((client, events))) => {
             let globals = globals.clone();
             client.on_unconfirmed(move |count| warn_of_unconfirmed(&globals, count));

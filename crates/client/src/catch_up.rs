@@ -129,8 +129,9 @@ impl CatchUp {
         self.replayed.remove(topic);
     }
 
-    pub(crate) fn close(self) {
-        let topics: Vec<_> = self.waiting.into_keys().chain(self.current.map(|it| it.0)).collect();
+    pub(crate) fn close(&mut self) {
+        let (waiting, current) = (std::mem::take(&mut self.waiting), self.current.take());
+        let topics: Vec<_> = waiting.into_keys().chain(current.map(|it| it.0)).collect();
         if !topics.is_empty() {
             self.queue.push(gap(topics));
         }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use waxwing_base::clock::Clock;
 
-use super::dial_options::DialOptions;
+use super::dial_options::{DIAL_MAX, DialOptions};
 use super::driver::{Command, ConnectionInfo, Driver};
 use super::event_queue::EventQueue;
 use super::groups::{Dialer, Groups};
@@ -106,19 +106,22 @@ pub struct Events {
 }
 
 impl Client {
-    /// Tries each address once, in order, until a node accepts the session. The client then stays
-    /// connected until it is closed.
+    /// Tries the addresses until a node accepts the session. Each address has 20 seconds. The
+    /// client then stays connected until it is closed.
     pub async fn connect(options: Options) -> Result<(Self, Events), ClientError> {
-        Self::connect_with_key(options, || None).await
+        Self::connect_with_key(options, DIAL_MAX, || None).await
     }
 
     /// Like `connect`. A result of `current_key` replaces `Options::key` for one connection.
+    /// `timeout` limits each try to reach a node.
     #[doc(hidden)]
     pub async fn connect_with_key(
         options: Options,
+        timeout: Duration,
         current_key: impl Fn() -> Option<String> + Send + Sync + 'static,
     ) -> Result<(Self, Events), ClientError> {
-        let dial_options = DialOptions::new(&options, current_key)?;
+        let mut dial_options = DialOptions::new(&options, current_key)?;
+        dial_options.timeout = timeout;
         Self::start(options, Arc::new(dial_options), None).await
     }
 

@@ -2,14 +2,20 @@
 
 use std::error::Error;
 use std::io;
+use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version};
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
+use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 use tonic::body::Body;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{self, Channel, Endpoint};
 use tonic::{Code, Status};
 use tower::ServiceExt;
 use tower_service::Service;
@@ -21,11 +27,11 @@ use waxwing_proto::frames::{FrameBody, FrameSource};
 use super::message::ClientError;
 use super::reader::Reader;
 use crate::ClientTls;
+use crate::frame_watch::FrameWatch;
 use crate::idle_timeout::IdleTimeout;
+use crate::tcp::{Step, TcpDialer};
 
-pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
-/// A connection fails if no byte arrives for this long.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// A ping can wait behind messages, so in practice only silence ends a connection.
 const PING_MAX: Duration = Duration::from_secs(3600);
 /// How long a move or a close may take while bytes arrive.
@@ -70,31 +76,77 @@ pub fn endpoint(address: &str, timeout: Duration) -> Result<Endpoint, ClientErro
 pub async fn channel(
     endpoint: &Endpoint,
     tls: Option<&ClientTls>,
-) -> Result<Channel, tonic::transport::Error> {
-    let endpoint = (endpoint.clone())
-        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
-        .keep_alive_timeout(PING_MAX)
-        .keep_alive_while_idle(true);
-    let Some(tls) = tls.cloned() else {
-        let mut plain = HttpConnector::new();
-        plain.enforce_http(false);
-        plain.set_nodelay(true);
-        plain.set_connect_timeout(endpoint.get_connect_timeout());
-        let connector = plain.map_response(|io: TokioIo<_>| with_timeout(io.into_inner()));
-        return endpoint.connect_with_connector(connector).await;
-    };
-    let connector = tower::service_fn(move |uri: Uri| {
-        let tls = tls.clone();
-        async move {
-            let port = uri.port_u16().unwrap_or_default();
-            tls.connect(uri.host().unwrap_or_default(), port).await.map(with_timeout)
-        }
-    });
-    endpoint.connect_with_connector(connector).await
+) -> Result<Channel, transport::Error> {
+    Connector::new(tls).connect(endpoint).await
 }
 
-fn with_timeout<S>(stream: S) -> TokioIo<IdleTimeout<S>> {
-    TokioIo::new(IdleTimeout { stream, silence: Silence::new(SILENCE_MAX) })
+/// Opens the connections of one channel.
+#[derive(Debug, Clone)]
+pub(crate) struct Connector {
+    tls: Option<ClientTls>,
+    pub(crate) tcp: TcpDialer,
+    /// A connection fails if no byte arrives for two such intervals.
+    ping_interval: Duration,
+    /// The first connection takes this.
+    watch: Arc<Mutex<Option<FrameWatch>>>,
+}
+
+type Socket = TokioIo<IdleTimeout<Either<TcpStream, Box<TlsStream<TcpStream>>>>>;
+
+impl Connector {
+    pub(crate) fn new(tls: Option<&ClientTls>) -> Self {
+        let (tls, tcp) = (tls.cloned(), TcpDialer::default());
+        Self { tls, tcp, ping_interval: PING_INTERVAL, watch: Arc::default() }
+    }
+
+    pub(crate) fn watched(self, watch: FrameWatch, ping_interval: Duration) -> Self {
+        Self { watch: Arc::new(Mutex::new(Some(watch))), ping_interval, ..self }
+    }
+
+    pub(crate) async fn connect(self, endpoint: &Endpoint) -> Result<Channel, transport::Error> {
+        self.with_pings(endpoint).connect_with_connector(self).await
+    }
+
+    /// Returns a channel that connects for its first call.
+    pub(crate) fn connect_lazily(self, endpoint: &Endpoint) -> Channel {
+        self.with_pings(endpoint).connect_with_connector_lazy(self)
+    }
+
+    fn with_pings(&self, endpoint: &Endpoint) -> Endpoint {
+        (endpoint.clone())
+            .http2_keep_alive_interval(self.ping_interval)
+            .keep_alive_timeout(PING_MAX)
+            .keep_alive_while_idle(true)
+    }
+
+    async fn open_socket(self, uri: Uri) -> io::Result<Socket> {
+        let host = uri.host().unwrap_or_default();
+        let tcp = self.tcp.connect(host, uri.port_u16().unwrap_or(80)).await?;
+        let stream = match &self.tls {
+            Some(tls) => {
+                *self.tcp.step.lock() = Step::Tls;
+                Either::Right(Box::new(self.tcp.in_time(tls.handshake(host, tcp)).await?))
+            }
+            None => Either::Left(tcp),
+        };
+        *self.tcp.step.lock() = Step::Answer;
+        let (silence, watch) = (Silence::new(2 * self.ping_interval), self.watch.lock().take());
+        Ok(TokioIo::new(IdleTimeout { stream, silence, watch }))
+    }
+}
+
+impl Service<Uri> for Connector {
+    type Response = Socket;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<Socket>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        Box::pin(self.clone().open_socket(uri))
+    }
 }
 
 /// The headers of each call: namespace and bearer token.
@@ -139,7 +191,7 @@ pub(crate) async fn open<S: FrameSource + Unpin>(
     headers.clone_from(metadata);
     headers.insert(http::header::TE, HeaderValue::from_static("trailers"));
     headers.insert(http::header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-    let broken = |err: tonic::transport::Error| Status::unavailable(reason(&err));
+    let broken = |err: transport::Error| Status::unavailable(reason(&err));
     let response = channel.ready().await.map_err(broken)?.call(request).await.map_err(broken)?;
     let status = Status::from_header_map(response.headers());
     if let Some(status) = status.filter(|status| status.code() != Code::Ok) {

@@ -1,13 +1,18 @@
 //! How the streams and calls of a client connect to nodes and authenticate.
 
+use std::time::Duration;
+
 use http::HeaderMap;
 
-use crate::session::CONNECT_MAX;
 use crate::{ClientError, ClientTls, Options, connect};
+
+/// The default time in which a try must reach a node.
+pub(crate) const DIAL_MAX: Duration = Duration::from_secs(20);
 
 pub(crate) struct DialOptions {
     pub(crate) addresses: Vec<String>,
     pub(crate) tls: Option<ClientTls>,
+    pub(crate) timeout: Duration,
     metadata: HeaderMap,
     /// Returns a key that replaces the one in `metadata`.
     current_key: Box<dyn Fn() -> Option<String> + Send + Sync>,
@@ -25,11 +30,12 @@ impl DialOptions {
         current_key: impl Fn() -> Option<String> + Send + Sync + 'static,
     ) -> Result<Self, ClientError> {
         for address in &options.addresses {
-            connect::endpoint(address, CONNECT_MAX)?;
+            connect::endpoint(address, DIAL_MAX)?;
         }
         Ok(Self {
             addresses: options.addresses.clone(),
             tls: options.tls.clone(),
+            timeout: DIAL_MAX,
             metadata: connect::metadata(&options.namespace, options.key.as_deref())?,
             current_key: Box::new(current_key),
         })

@@ -5,16 +5,15 @@ use std::collections::HashMap;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Sleep;
 use tonic::transport::Channel;
 use waxwing_base::clock::Clock;
-use waxwing_base::grpc::messages;
-use waxwing_base::types::{Time, TokenBytes};
+use waxwing_base::types::TokenBytes;
 
 use super::codec::ServerEvent;
 use super::dedup::Deduplicator;
@@ -25,17 +24,15 @@ use super::session::{
     AttachmentId, CallId, Input, Output, PresenceAnswers, PresenceRequest, Session,
     SubscriptionRequest, TopicPosition,
 };
-use super::{codec, connect};
-use crate::ClientTls;
 use crate::catch_up::CatchUp;
-use crate::connect::{error_code, reason, status_reason};
+use crate::connect::{self, Connector, error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::handles::{HandleId, Router};
-use crate::queries::Queries;
-use crate::reader::Reader;
+use crate::queries::{Queries, QueryChannel};
 use crate::request_queue::RequestQueue;
+use crate::round::Try;
 use crate::scan::Batch;
-use crate::session::CONNECT_MAX;
+use crate::session_stream::{PROXY_CLOSES, SessionStream};
 use crate::unconfirmed::Reporter;
 
 type SubscribeAnswer = oneshot::Sender<Result<Vec<TopicResult>, ClientError>>;
@@ -76,7 +73,7 @@ pub(crate) struct ConnectionInfo {
     /// For `Client::unconfirmed_at_close`.
     pub(crate) unconfirmed: usize,
     /// The connection of the newest attachment, for `Queries`.
-    pub(crate) channel: Option<(AttachmentId, Channel)>,
+    pub(crate) channel: Option<(AttachmentId, QueryChannel)>,
     pub(crate) is_closed: bool,
 }
 
@@ -103,6 +100,9 @@ pub(crate) struct Driver {
     /// Unconfirmed publishes of the attachments that have ended during the close.
     lost_at_close: u64,
     closed: bool,
+    /// A proxy has closed a connection. Proxies limit the calls of a connection, so queries then
+    /// use a separate one.
+    has_proxy: bool,
     events: Vec<ServerEvent>,
 }
 
@@ -110,7 +110,8 @@ pub(crate) struct Driver {
 enum Signal {
     Command(Option<Command>),
     Connected(AttachmentId),
-    Run(AttachmentId, Bytes),
+    /// `Driver::events` has the next events.
+    Events(AttachmentId),
     Ended(AttachmentId, Result<(), String>),
     /// An open stream has ended with an error.
     Failed(AttachmentId, tonic::Status),
@@ -155,6 +156,7 @@ impl Driver {
             closing: Vec::new(),
             lost_at_close: 0,
             closed: false,
+            has_proxy: false,
             events: Vec::new(),
         }
     }
@@ -176,11 +178,6 @@ impl Driver {
             // A busy stream is always ready, so the driver must yield to other tasks.
             tokio::task::consume_budget().await;
         }
-        self.publish_queue.close();
-        self.connection_info.lock().is_closed = true;
-        self.router.iter().for_each(|router| router.close());
-        self.catch_up.close();
-        self.event_queue.close();
     }
 
     fn poll_signal(&mut self, cx: &mut Context<'_>, timer: Pin<&mut Sleep>) -> Poll<Signal> {
@@ -204,7 +201,7 @@ impl Driver {
                 // delivered.
                 attachment.held_bytes > 2 * self.held_bytes_max
             };
-            if let Poll::Ready(signal) = attachment.poll(cx, paused) {
+            if let Poll::Ready(signal) = attachment.poll(cx, paused, &mut self.events) {
                 return Poll::Ready(signal);
             }
         }
@@ -244,7 +241,7 @@ impl Driver {
             // The last handle was dropped without `close`, so no caller waits for the result.
             Signal::Command(None) => self.close(oneshot::channel().0),
             Signal::Connected(id) => self.decide(Input::Connected(id)),
-            Signal::Run(id, run) => self.on_run(id, &run),
+            Signal::Events(id) => self.on_events(id),
             Signal::Ended(id, end) => {
                 if end.is_ok() && self.find(id).is_some_and(|it| it.request_queue.is_done()) {
                     self.publish_queue.confirm_all(id);
@@ -271,27 +268,9 @@ impl Driver {
         self.decide(Input::Close);
     }
 
-    fn on_run(&mut self, id: AttachmentId, run: &Bytes) {
-        // The node ends a silent connection, and its ping may wait behind these messages.
-        let now = self.clock.now();
-        if let Some(attachment) = self.find(id).filter(|it| it.frame_due <= now) {
-            attachment.frame_due = now + connect::KEEPALIVE_INTERVAL;
-            attachment.request_queue.send_nothing();
-        }
+    fn on_events(&mut self, id: AttachmentId) {
         let mut events = std::mem::take(&mut self.events);
-        for message in messages(run) {
-            let read = codec::events(&run.slice(message), &mut events);
-            for event in events.drain(..) {
-                self.on_event(id, event);
-            }
-            if let Err(malformed) = read {
-                if let Some(attachment) = self.attachments.iter_mut().find(|a| a.id == id) {
-                    attachment.stream = Stream::Ended;
-                }
-                self.decide(Input::Ended(id, Err(malformed.to_string())));
-                break;
-            }
-        }
+        events.drain(..).for_each(|event| self.on_event(id, event));
         self.events = events;
     }
 
@@ -319,7 +298,10 @@ impl Driver {
                 }
                 self.decide(Input::Welcomed(id, welcome));
             }
-            ServerEvent::GoAway(go_away) => self.decide(Input::GoAway(id, go_away)),
+            ServerEvent::GoAway(go_away) => {
+                self.has_proxy |= go_away.reason == PROXY_CLOSES;
+                self.decide(Input::GoAway(id, go_away));
+            }
             ServerEvent::Endpoints(addresses) => {
                 self.connection_info.lock().endpoints.clone_from(&addresses);
                 self.decide(Input::Endpoints(addresses));
@@ -363,10 +345,7 @@ impl Driver {
 
     fn perform(&mut self, output: Output) {
         match output {
-            Output::Connect { attachment, address } => {
-                let (tls, now) = (self.dial_options.tls.clone(), self.clock.now());
-                self.attachments.push(Attachment::new(attachment, address, tls, now));
-            }
+            Output::Connect { attachment, to } => self.connect(attachment, to),
             Output::Send { attachment, request } => self.send(attachment, request),
             Output::Publishes(owner) => {
                 if let Some((previous, fence)) = self.publish_queue.set_owner(owner) {
@@ -469,10 +448,9 @@ impl Driver {
 
     fn send(&mut self, id: AttachmentId, request: super::session::Request) {
         let Some(attachment) = self.attachments.iter_mut().find(|a| a.id == id) else { return };
-        match attachment.request_queue.send(request, attachment.frame_max) {
-            None => attachment.open(&self.dial_options, &self.publish_queue),
+        if let Some(refusal) = attachment.request_queue.send(request, attachment.frame_max) {
             // `decide` performs the outputs that follow from this.
-            Some(refusal) => self.session.handle(Input::Replied(id, refusal), self.clock.now()),
+            self.session.handle(Input::Replied(id, refusal), self.clock.now());
         }
     }
 
@@ -481,13 +459,29 @@ impl Driver {
     }
 }
 
-type PendingOpen<T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send>>;
+/// Also runs if the task panics, or if its runtime ends. Calls then fail instead of waiting.
+impl Drop for Driver {
+    fn drop(&mut self) {
+        if !self.closed {
+            let lost = self.attachments.iter().map(|it| self.publish_queue.lost(it.id));
+            self.reporter.report(lost.sum::<u64>() + self.publish_queue.unsent());
+        }
+        self.publish_queue.close();
+        {
+            let info = &mut *self.connection_info.lock();
+            (info.is_closed, info.node, info.channel) = (true, None, None);
+        }
+        self.router.iter().for_each(|router| router.close());
+        self.catch_up.close();
+        self.event_queue.close();
+    }
+}
 
 struct Attachment {
     id: AttachmentId,
     stream: Stream,
-    /// Set when the stream opens.
-    channel: Option<Channel>,
+    /// For `Queries`. Set when the stream opens.
+    channel: Option<QueryChannel>,
     request_queue: RequestQueue,
     /// Size of the largest message that the node accepts.
     frame_max: usize,
@@ -495,16 +489,11 @@ struct Attachment {
     delivers: bool,
     held: Vec<HeldEvent>,
     held_bytes: usize,
-    /// When the client sends an empty frame, if it receives messages then.
-    frame_due: Time,
 }
 
 enum Stream {
-    Connecting(PendingOpen<Channel>),
-    /// Connected, without a stream. The hello opens the stream.
-    Connected(Channel),
-    Opening(PendingOpen<Reader>),
-    Reading(Reader),
+    Connecting(BoxFuture<'static, Result<(SessionStream, Channel), tonic::Status>>),
+    Open(Box<SessionStream>),
     Ended,
 }
 
@@ -518,77 +507,58 @@ enum HeldEvent {
 }
 
 impl Attachment {
-    fn new(id: AttachmentId, address: String, tls: Option<ClientTls>, now: Time) -> Self {
-        let connecting = async move {
-            let endpoint =
-                connect::endpoint(&address, CONNECT_MAX).map_err(|err| err.to_string())?;
-            connect::channel(&endpoint, tls.as_ref()).await.map_err(|err| reason(&err))
-        };
-        Self {
-            id,
-            stream: Stream::Connecting(Box::pin(connecting)),
-            channel: None,
-            request_queue: RequestQueue::new(),
-            frame_max: connect::DEFAULT_FRAME_MAX,
-            delivers: false,
-            held: Vec::new(),
-            held_bytes: 0,
-            frame_due: now + connect::KEEPALIVE_INTERVAL,
-        }
-    }
-
-    /// Opens the stream if the attachment is connected. The queued hello is its first message.
-    fn open(&mut self, options: &DialOptions, publish_queue: &Arc<PublishQueue>) {
-        if let Stream::Connected(_) = self.stream
-            && let Stream::Connected(channel) = std::mem::replace(&mut self.stream, Stream::Ended)
-        {
-            let source = self.request_queue.source(self.id, Arc::clone(publish_queue));
-            self.channel = Some(channel.clone());
-            let metadata = options.metadata();
-            self.stream = Stream::Opening(Box::pin(async move {
-                let opened = connect::open(channel, &metadata, source).await;
-                opened.map_err(|status| status_reason(&status))
-            }));
-        }
-    }
-
-    fn poll(&mut self, cx: &mut Context<'_>, paused: bool) -> Poll<Signal> {
-        let failed = match &mut self.stream {
-            Stream::Connecting(connecting) => match connecting.as_mut().poll(cx) {
-                Poll::Pending => return Poll::Pending,
-                Poll::Ready(Ok(channel)) => {
-                    self.stream = Stream::Connected(channel);
+    fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        paused: bool,
+        events: &mut Vec<ServerEvent>,
+    ) -> Poll<Signal> {
+        let end = match &mut self.stream {
+            Stream::Connecting(connecting) => match ready!(connecting.as_mut().poll(cx)) {
+                Ok((stream, channel)) => {
+                    let channel = QueryChannel { channel, arrivals: Arc::clone(&stream.arrivals) };
+                    (self.frame_max, self.channel) = (stream.frame_max(), Some(channel));
+                    self.stream = Stream::Open(Box::new(stream));
                     return Poll::Ready(Signal::Connected(self.id));
                 }
-                Poll::Ready(Err(reason)) => Err(reason),
+                Err(status) => Signal::Ended(self.id, Err(status_reason(&status))),
             },
-            Stream::Opening(opening) => match opening.as_mut().poll(cx) {
-                Poll::Pending => return Poll::Pending,
-                Poll::Ready(Ok(reader)) => {
-                    self.frame_max = reader.node_frame_max;
-                    self.stream = Stream::Reading(reader);
-                    return self.poll(cx, paused);
-                }
-                Poll::Ready(Err(reason)) => Err(reason),
+            Stream::Open(stream) => match ready!(stream.poll_events(cx, paused, events)) {
+                Some(Ok(())) => return Poll::Ready(Signal::Events(self.id)),
+                Some(Err(status)) => Signal::Failed(self.id, status),
+                None => Signal::Ended(self.id, Ok(())),
             },
-            Stream::Reading(_) if paused => return Poll::Pending,
-            Stream::Reading(reader) => match reader.poll_run(cx) {
-                Poll::Pending => return Poll::Pending,
-                Poll::Ready(Some(Ok(run))) => return Poll::Ready(Signal::Run(self.id, run)),
-                Poll::Ready(Some(Err(status))) => {
-                    self.stream = Stream::Ended;
-                    return Poll::Ready(Signal::Failed(self.id, status));
-                }
-                Poll::Ready(None) => Ok(()),
-            },
-            Stream::Connected(_) | Stream::Ended => return Poll::Pending,
+            Stream::Ended => return Poll::Pending,
         };
         self.stream = Stream::Ended;
-        Poll::Ready(Signal::Ended(self.id, failed))
+        Poll::Ready(end)
     }
 }
 
 impl Driver {
+    fn connect(&mut self, id: AttachmentId, to: Try) {
+        let (request_queue, options) = (RequestQueue::new(), Arc::clone(&self.dial_options));
+        let source = request_queue.source(id, Arc::clone(&self.publish_queue));
+        let has_proxy = self.has_proxy;
+        let connecting = async move {
+            let (stream, mut channel) = SessionStream::reach(&to, &options, source).await?;
+            if has_proxy && let Ok(endpoint) = connect::endpoint(&to.address, options.timeout) {
+                channel = Connector::new(options.tls.as_ref()).connect_lazily(&endpoint);
+            }
+            Ok((stream, channel))
+        };
+        self.attachments.push(Attachment {
+            id,
+            stream: Stream::Connecting(Box::pin(connecting)),
+            channel: None,
+            request_queue,
+            frame_max: connect::DEFAULT_FRAME_MAX,
+            delivers: false,
+            held: Vec::new(),
+            held_bytes: 0,
+        });
+    }
+
     fn deliver_or_hold(&mut self, id: AttachmentId, event: HeldEvent) {
         let Some(attachment) = self.attachments.iter_mut().find(|a| a.id == id) else { return };
         if attachment.delivers {

@@ -7,10 +7,13 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use waxwing_base::silence::Silence;
 
+use crate::frame_watch::FrameWatch;
+
 #[derive(Debug)]
 pub(crate) struct IdleTimeout<S> {
     pub(crate) stream: S,
     pub(crate) silence: Silence,
+    pub(crate) watch: Option<FrameWatch>,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for IdleTimeout<S> {
@@ -19,9 +22,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for IdleTimeout<S> {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        let start = buf.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
         if read.is_ready() {
             self.silence.reset();
+            self.watch.iter_mut().for_each(|watch| watch.read(&buf.filled()[start..]));
         } else {
             self.silence.check(cx)?;
         }

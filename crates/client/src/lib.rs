@@ -35,7 +35,9 @@
 //! - `publish_queue`, `event_queue`: publishes to the node, events to the application
 //! - `inbox`, `feed`, `catch_up`, `queries`: let a slow reader catch up from history
 //! - `unconfirmed`: counts and reports sent messages that may be lost
-//! - `reader`, `request_queue`, `dial_options`, `connect`, `idle_timeout`: the parts of one stream
+//! - `dial_options`, `round`, `tcp`, `connect`, `one_task`: find a node, and connect to it
+//! - `session_stream`, `reader`, `request_queue`: the parts of one stream
+//! - `liveness`, `frame_watch`, `idle_timeout`: notice a silent node, and a proxy's GOAWAY
 //! - `driver`: the task that runs the session and its streams
 //! - `groups`: groups, requests and services, which have streams of their own
 //! - `lease`: leases, which use unary calls
@@ -54,12 +56,15 @@ mod driver;
 mod error;
 mod event_queue;
 mod feed;
+mod frame_watch;
 mod groups;
 mod handles;
 mod idle_timeout;
 mod inbox;
 mod lease;
+mod liveness;
 mod message;
+mod one_task;
 mod presence;
 mod publish_encoding;
 mod publish_queue;
@@ -72,8 +77,11 @@ pub mod raw_watcher;
 mod reader;
 mod request_queue;
 mod roster;
+mod round;
 mod scan;
 mod session;
+mod session_stream;
+mod tcp;
 #[cfg(any(test, feature = "testing"))]
 #[doc(hidden)]
 pub mod testing;

@@ -23,8 +23,8 @@ pub enum Event {
         node: String,
         resumed: bool,
     },
-    /// The client moved to another node because its node requested that. Losses during a move are
-    /// reported as a separate `Gap`.
+    /// The client moved to a new connection, because its node drains or a proxy sent GOAWAY.
+    /// Losses during a move are reported as gaps.
     Moved {
         from: String,
         to: String,

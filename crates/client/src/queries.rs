@@ -13,14 +13,24 @@ use tonic::{Code, Extensions, Request, Response, Status};
 use crate::connect::{error_code, status_message};
 use crate::dial_options::DialOptions;
 use crate::driver::ConnectionInfo;
+use crate::frame_watch::Arrivals;
+use crate::session::AttachmentId;
 use crate::{Batch, Error};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const CONNECTION_CHECK: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Queries {
     options: Arc<DialOptions>,
     connection: Arc<Mutex<ConnectionInfo>>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct QueryChannel {
+    pub(crate) channel: Channel,
+    /// Those of the session's connection.
+    pub(crate) arrivals: Arc<Arrivals>,
 }
 
 /// A part of a topic's history.
@@ -50,10 +60,17 @@ impl Queries {
     {
         while !self.connection.lock().is_closed {
             let channel = self.connection.lock().channel.clone();
-            if let Some((_, channel)) = channel {
+            if let Some((attachment, QueryChannel { channel, arrivals })) = channel {
+                arrivals.note_query();
                 let metadata = MetadataMap::from_headers(self.options.metadata());
                 let request = Request::from_parts(metadata, Extensions::new(), query.clone());
-                match send(channel, request).await {
+                let answer = tokio::select! {
+                    biased;
+                    answer = send(channel, request) => answer,
+                    // A proxy keeps the connection to a frozen node.
+                    () = self.replaced(attachment) => continue,
+                };
+                match answer {
                     Ok(answer) => return Ok(answer.into_inner()),
                     Err(status) if is_temporary(&status) => {}
                     Err(status) => {
@@ -65,6 +82,12 @@ impl Queries {
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         Err(Error::closed())
+    }
+
+    async fn replaced(&self, attachment: AttachmentId) {
+        while self.connection.lock().channel.as_ref().is_some_and(|(of, _)| *of == attachment) {
+            tokio::time::sleep(CONNECTION_CHECK).await;
+        }
     }
 }
 

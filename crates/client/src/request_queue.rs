@@ -53,13 +53,6 @@ impl RequestQueue {
         None
     }
 
-    /// Queues a frame without requests.
-    pub(crate) fn send_nothing(&self) {
-        let mut state = self.shared.lock();
-        state.requests.extend_from_slice(&[0; PREFIX_LEN]);
-        wake(&mut state);
-    }
-
     /// Wakes the writer, because the attachment may have become the owner of the publishes.
     pub(crate) fn wake(&self) {
         wake(&mut self.shared.lock());
@@ -97,21 +90,19 @@ pub(crate) struct Source {
 
 impl FrameSource for Source {
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
-        {
-            let mut state = self.shared.lock();
-            if state.done {
-                return Poll::Ready(None);
-            }
-            if !state.requests.is_empty() {
-                return Poll::Ready(Some(Ok(std::mem::take(&mut state.requests).freeze())));
-            }
-            if state.bye.is_some() && self.publish_queue.is_empty_for(self.id) {
-                state.done = true;
-                return Poll::Ready(state.bye.take().map(Ok));
-            }
-            // Registers before it checks the publish queue, so that no wake-up is missed.
-            state.waker = Some(cx.waker().clone());
+        // The lock stays until the end, so no publish passes a request that was queued before it.
+        let mut state = self.shared.lock();
+        if state.done {
+            return Poll::Ready(None);
         }
+        if !state.requests.is_empty() {
+            return Poll::Ready(Some(Ok(std::mem::take(&mut state.requests).freeze())));
+        }
+        if state.bye.is_some() && self.publish_queue.is_empty_for(self.id) {
+            state.done = true;
+            return Poll::Ready(state.bye.take().map(Ok));
+        }
+        state.waker = Some(cx.waker().clone());
         self.publish_queue.poll_take(self.id, cx).map(|frame| Some(Ok(frame)))
     }
 }

@@ -34,8 +34,7 @@ use waxwing_base::types::{Time, TokenBytes};
 use super::connect::FLUSH_MAX;
 use super::message::ServerError;
 use super::scan::Batch;
-pub(crate) use dial::CONNECT_MAX;
-use dial::{Attempt, Dial, Stage};
+use dial::{Dial, Greeting, Stage};
 pub(crate) use positions::{Positions, position_before};
 use presences::Presences;
 pub(crate) use presences::{PresenceAnswers, PresenceRequest};
@@ -132,7 +131,7 @@ impl Session {
             Input::Start => {
                 self.dial = Some(Dial::new(self.settings.addresses.clone()));
             }
-            Input::Connected(id) => self.connected(id, now),
+            Input::Connected(id) => self.connected(id),
             Input::Welcomed(id, welcome) => self.welcomed(id, welcome, now),
             Input::Replied(id, reply) => {
                 let answered = reply.id;
@@ -179,14 +178,14 @@ impl Session {
     /// The latest time for the next `Tick`.
     pub(crate) fn deadline(&self) -> Option<Time> {
         let overlap = (self.next.is_some() && self.leaving.is_none()).then_some(self.overlap_until);
-        let dial = self.dial.as_ref().and_then(Dial::deadline);
+        let dial = self.dial.as_ref().map(Dial::deadline);
         [overlap, self.leaving, self.closing, dial].into_iter().flatten().min()
     }
 
     /// The attachment that must have no unanswered publishes before the move continues. The driver
     /// then sends `AllAnswered`.
     pub(crate) fn awaits_answers(&self) -> Option<AttachmentId> {
-        match self.dial.as_ref()?.attempt.as_ref()?.stage {
+        match self.dial.as_ref()?.greeting.as_ref()?.stage {
             Stage::Fencing { unanswered: true, .. } => Some(self.current.as_ref()?.id),
             _ => None,
         }
@@ -265,24 +264,23 @@ impl Session {
         if self.closing.is_some_and(|until| until <= now) {
             return self.finish(false);
         }
-        if let Some(attempt) = self.dial.as_ref().and_then(|dial| dial.attempt.as_ref())
-            && attempt.is_late(now)
+        if let Some(greeting) = self.dial.as_ref().and_then(|dial| dial.greeting.as_ref())
+            && greeting.is_late(now)
         {
-            self.attempt_failed("timed out".to_owned(), now);
+            self.try_failed(greeting.id, "no welcome in time", now);
             return self.advance(now);
         }
+        self.advance_dial(now);
         if self.is_fenced(now) {
-            self.send_hello(now);
+            self.end_fence(now);
         }
         if let Some(current) = &self.current
             && let Some(next) = &self.next
         {
             match self.leaving {
                 Some(until) if until <= now => {
-                    return self.current_ended(
-                        Err("the node did not answer the bye in time".to_owned()),
-                        now,
-                    );
+                    let late = Err("the node did not answer the bye in time".to_owned());
+                    self.current_ended(late, now);
                 }
                 Some(_) => {}
                 None => {
@@ -298,27 +296,11 @@ impl Session {
                 }
             }
         }
-        if let Some(dial) = &mut self.dial
-            && dial.is_due(now)
-            && let Some(address) = dial.left.pop_front()
-        {
-            self.attachments += 1;
-            let id = AttachmentId(self.attachments);
-            dial.begin(id, address.clone(), now);
-            self.outputs.push_back(Output::Connect { attachment: id, address });
-        } else if let Some(dial) = &mut self.dial
-            && dial.is_due(now)
-        {
-            // No address is left, so the client waits and starts another round.
-            let random = self.rng.random();
-            dial.wait(now, random, self.current.is_some());
-            self.start_round();
-        }
     }
 
     fn is_fenced(&self, now: Time) -> bool {
         let Some(current) = &self.current else { return false };
-        match self.dial.as_ref().and_then(|dial| dial.attempt.as_ref()).map(|a| &a.stage) {
+        match self.dial.as_ref().and_then(|dial| dial.greeting.as_ref()).map(|a| &a.stage) {
             Some(Stage::Fencing { until, fence, unanswered }) => {
                 let open = fence.is_some() || *unanswered || self.awaits(current.id);
                 !open || *until <= now
@@ -363,12 +345,12 @@ impl Session {
         self.all_addresses(&here.unwrap_or_default())
     }
 
-    fn attempt_mut(&mut self, id: AttachmentId) -> Option<&mut Attempt> {
-        self.dial.as_mut()?.attempt.as_mut().filter(|attempt| attempt.id == id)
+    fn greeting_mut(&mut self, id: AttachmentId) -> Option<&mut Greeting> {
+        self.dial.as_mut()?.greeting.as_mut().filter(|greeting| greeting.id == id)
     }
 
     fn stage_mut(&mut self) -> Option<&mut Stage> {
-        Some(&mut self.dial.as_mut()?.attempt.as_mut()?.stage)
+        Some(&mut self.dial.as_mut()?.greeting.as_mut()?.stage)
     }
 
     fn request_id(&mut self) -> u64 {

@@ -157,6 +157,23 @@ async fn publishes_wait_without_connection() {
     assert_eq!(within("an answer", confirmation).await, Err(ClientError::Closed));
 }
 
+#[test]
+fn connection_closes_with_its_runtime() {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let (connection, mut news) = runtime().block_on(async {
+        let a = Hub::new().node("a").await;
+        let connection = Connection::open(Options::new([a.address])).await.unwrap();
+        let news = connection.subscribe("news").await.unwrap();
+        (connection, news)
+    });
+    assert_eq!(connection.node(), None);
+    runtime().block_on(async {
+        let publish = connection.publish("news", "1").confirm(Confirm::None);
+        assert_eq!(publish.await.unwrap_err().code(), "closed");
+        assert!(within("the end of the loop", news.next()).await.is_none());
+    });
+}
+
 async fn disconnected() -> Connection {
     let hub = Hub::new();
     let a = hub.node("a").await;

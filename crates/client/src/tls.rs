@@ -20,6 +20,8 @@ use tokio_rustls::client::TlsStream;
 use waxwing_base::app::NODE_NAME;
 pub use waxwing_base::pem::ders;
 
+use crate::tcp::{TcpDialer, without_brackets};
+
 /// How long to wait for the rejection of a client without a certificate.
 const REJECTION_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -130,11 +132,16 @@ impl ClientTls {
     /// Connects to a node. Its certificate must contain `host`, which is a DNS name or an IP
     /// address, unless the authority is derived.
     pub async fn connect(&self, host: &str, port: u16) -> io::Result<TlsStream<TcpStream>> {
-        let bare = host.trim_start_matches('[').trim_end_matches(']');
-        let name = if self.is_derived { NODE_NAME } else { bare };
+        self.handshake(host, TcpDialer::default().connect(host, port).await?).await
+    }
+
+    pub(crate) async fn handshake(
+        &self,
+        host: &str,
+        tcp: TcpStream,
+    ) -> io::Result<TlsStream<TcpStream>> {
+        let name = if self.is_derived { NODE_NAME } else { without_brackets(host) };
         let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
-        let tcp = TcpStream::connect((bare, port)).await?;
-        tcp.set_nodelay(true)?;
         let handshake = TlsConnector::from(self.current_config()).connect(name, tcp);
         // Boxed, because this future and its result are large.
         let (connected, certificate_requested) = Box::pin(note_request(handshake)).await;

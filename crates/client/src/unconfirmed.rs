@@ -18,10 +18,12 @@ use crate::session::{AttachmentId, Request};
 pub(crate) const FENCE_EVERY: u64 = 256;
 pub(crate) const FENCE_DELAY: Duration = Duration::from_millis(500);
 /// The id of a fence is this plus the number of messages before it.
-const FENCE_IDS: u64 = 1 << 62;
+pub(crate) const FENCE_IDS: u64 = 1 << 62;
+/// No client watches this topic, so its unwatch changes nothing.
+pub(crate) const PING_TOPIC: &str = "_waxwing_ping";
 
 pub(crate) fn fence(messages: u64) -> Request {
-    Request::Unwatch { id: FENCE_IDS + messages, topic: "_waxwing_ping".to_owned() }
+    Request::Unwatch { id: FENCE_IDS + messages, topic: PING_TOPIC.to_owned() }
 }
 
 pub(crate) fn fence_frame(messages: u64) -> BytesMut {

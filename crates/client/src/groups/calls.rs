@@ -95,7 +95,7 @@ impl Client {
 pub(super) struct Calls {
     pub(super) dialer: Dialer,
     pub(super) events: Arc<EventQueue>,
-    current: tokio::sync::Mutex<Option<Arc<Outlet>>>,
+    current: Arc<tokio::sync::Mutex<Option<Arc<Outlet>>>>,
     /// Whether the client is closed. The task of each stream holds a receiver.
     is_closed: watch::Sender<bool>,
     reporter: Reporter,
@@ -134,7 +134,7 @@ impl Calls {
         Self {
             dialer,
             events,
-            current: tokio::sync::Mutex::default(),
+            current: Arc::default(),
             is_closed: watch::Sender::default(),
             reporter,
             responses: Mutex::default(),
@@ -224,15 +224,22 @@ impl Calls {
     }
 
     async fn outlet(self: &Arc<Self>) -> Result<Arc<Outlet>, ClientError> {
-        let mut current = self.current.lock().await;
-        match &*current {
-            Some(outlet) if !outlet.callers.lock().has_ended => Ok(Arc::clone(outlet)),
-            _ if *self.is_closed.borrow() => Err(ClientError::Closed),
-            _ => {
-                let stream = self.dialer.dial("").await?;
-                Ok(Arc::clone(current.insert(self.start(stream))))
-            }
+        let mut current = Arc::clone(&self.current).lock_owned().await;
+        if let Some(outlet) = current.as_ref().filter(|it| !it.callers.lock().has_ended) {
+            return Ok(Arc::clone(outlet));
         }
+        let (calls, (opened, outlet)) = (Arc::clone(self), oneshot::channel());
+        let mut is_closed = self.is_closed.subscribe();
+        // A slow lookup can take longer than a request may. Later requests then have the stream.
+        spawn(async move {
+            let stream = tokio::select! {
+                biased;
+                _ = is_closed.wait_for(|is_closed| *is_closed) => return,
+                stream = calls.dialer.dial("") => stream,
+            };
+            let _ = opened.send(stream.map(|it| Arc::clone(current.insert(calls.start(it)))));
+        });
+        outlet.await.unwrap_or(Err(ClientError::Closed))
     }
 
     fn start(self: &Arc<Self>, mut stream: Stream) -> Arc<Outlet> {
@@ -244,7 +251,7 @@ impl Calls {
         drop(all);
         let outlet = Arc::new(Outlet {
             sender: stream.sender.clone(),
-            frame_max: stream.reader.node_frame_max,
+            frame_max: stream.reader.frame_max(),
             callers: Mutex::default(),
             responses: Arc::clone(&responses),
             _in_use: unused.clone().drop_guard(),

@@ -289,7 +289,8 @@ struct Membership {
 impl Membership {
     async fn join(&self, avoid: &str) -> Result<(Joined, Vec<TopicResult>), ClientError> {
         let Group { name, topics, patterns, prefetch } = self.group.clone();
-        let mut stream = self.dialer.dial(avoid).await?;
+        let dialed = self.leaving.run_until_cancelled(self.dialer.dial(avoid)).await;
+        let mut stream = dialed.ok_or(ClientError::Closed)??;
         stream.exchange(codec::join(name, prefetch)).await?;
         let (sender, unfinished) = (stream.sender.downgrade(), self.unfinished.clone());
         let credit = Arc::new(Credit { sender, balance: Mutex::default(), unfinished });
@@ -404,7 +405,7 @@ impl Membership {
         false
     }
 
-    /// A leave interrupts only the pauses, because a join in progress may have received messages.
+    /// A leave interrupts no join that has reached a node, because it may have received messages.
     async fn rejoin(&self, avoid: &str, mut attempt: u32) -> Option<Joined> {
         let mut last_refusal = None;
         loop {

@@ -2,26 +2,29 @@
 //!
 //! Invariant: only `Stream::bye` ends a stream in order. Dropping it cancels it.
 
-use std::collections::VecDeque;
+use std::collections::{HashSet, VecDeque};
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tonic::Status;
-use waxwing_base::grpc::messages;
+use waxwing_base::clock::Clock;
 use waxwing_proto::frames::{FrameSource, PREFIX_LEN};
 
 use super::codec::{bye, hello};
-use crate::codec::{self, ServerEvent};
-use crate::connect::{self, reason, status_reason};
+use crate::codec::ServerEvent;
+use crate::connect::{error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::driver::ConnectionInfo;
-use crate::reader::Reader;
-use crate::session::{CONNECT_MAX, Reply};
+use crate::round::{Round, Try};
+use crate::session::Reply;
+use crate::session_stream::SessionStream;
 use crate::{ClientError, ServerError};
 
 /// Limit of unsent requests. Further ones wait for room.
@@ -39,52 +42,48 @@ pub(crate) struct Dialer {
 }
 
 impl Dialer {
-    /// Tries each known address once: that of the client's session first, and `avoid` last.
+    /// Tries the known addresses: that of the client's session first, and `avoid` last.
     pub(super) async fn dial(&self, avoid: &str) -> Result<Stream, ClientError> {
         let ConnectionInfo { attached, endpoints, .. } = self.info.lock().clone();
         let mut addresses =
             [Vec::from_iter(attached), self.options.addresses.clone(), endpoints].concat();
+        let mut known = HashSet::new();
+        addresses.retain(|address| known.insert(address.clone()));
         addresses.sort_by_key(|address| address == avoid);
-        let mut tried: Vec<(String, String)> = Vec::new();
-        for address in addresses {
-            if tried.iter().all(|(earlier, _)| *earlier != address) {
-                match in_time(Box::pin(self.open(&address, !avoid.is_empty()))).await {
-                    Ok(answer) => return Ok(answer?),
-                    Err(why) => tried.push((address, why)),
+        let (clock, mut tries) = (Clock::new(), FuturesUnordered::new());
+        let mut round = Round::new(addresses, clock.now());
+        while !round.is_over() {
+            tries.extend(round.next(clock.now()).map(|next| self.reach(next)));
+            let ended = tokio::time::timeout(round.next_at.since(clock.now()), tries.next());
+            let Ok(Some((tried, reached))) = ended.await else { continue };
+            let (reason, has_answer) = match reached {
+                Ok(mut stream) => match in_time(self.greet(&mut stream, !avoid.is_empty())).await {
+                    Ok(()) => return Ok(stream),
+                    Err(reason) => (reason, true),
+                },
+                Err(status) if FINAL_CODES.contains(&error_code(&status)) => {
+                    return Err(error(error_code(&status), status.message(), "").into());
                 }
-            }
+                Err(status) => (status_reason(&status), false),
+            };
+            round.fail(&tried, &reason, has_answer, clock.now());
         }
-        Err(ClientError::Unreachable { tried })
+        Err(ClientError::Unreachable { tried: round.take_failures() })
     }
 
-    /// A draining node refuses `overlap`. The inner error is a refusal that all nodes would repeat.
-    async fn open(
-        &self,
-        address: &str,
-        overlap: bool,
-    ) -> Result<Result<Stream, ServerError>, String> {
-        let endpoint = connect::endpoint(address, CONNECT_MAX).map_err(|err| err.to_string())?;
-        let channel = connect::channel(&endpoint, self.options.tls.as_ref())
-            .await
-            .map_err(|err| reason(&err))?;
+    async fn reach(&self, to: Try) -> (Try, Result<Stream, Status>) {
         let (sender, frames) = mpsc::channel(QUEUE_MAX);
-        let _ = sender.try_send(hello(self.client.clone(), overlap));
-        let opened =
-            connect::open(channel, &self.options.metadata(), Source { frames, is_done: false })
-                .await;
-        if let Err(status) = &opened
-            && FINAL_CODES.contains(&connect::error_code(status))
-        {
-            return Ok(Err(error(connect::error_code(status), status.message(), "")));
-        }
-        let reader = opened.map_err(|status| status_reason(&status))?;
-        let mut stream = Stream {
-            address: address.to_owned(),
-            node: String::new(),
-            sender,
-            reader,
-            events: VecDeque::new(),
-        };
+        let source = Source { frames, is_done: false };
+        let stream = SessionStream::reach(&to, &self.options, source).await.map(|(reader, _)| {
+            let (address, node, events) = (to.address.clone(), String::new(), VecDeque::new());
+            Stream { address, node, sender, reader: Box::new(reader), events }
+        });
+        (to, stream)
+    }
+
+    /// A draining node refuses `overlap`.
+    async fn greet(&self, stream: &mut Stream, overlap: bool) -> Result<(), String> {
+        let _ = stream.sender.try_send(hello(self.client.clone(), overlap));
         stream.node = match stream.next().await? {
             Some(ServerEvent::Welcome(welcome)) => welcome.node,
             Some(ServerEvent::Reply(Reply { error: Some(error), .. })) => {
@@ -92,7 +91,7 @@ impl Dialer {
             }
             _ => return Err("the node sent no welcome".to_owned()),
         };
-        Ok(Ok(stream))
+        Ok(())
     }
 }
 
@@ -112,7 +111,7 @@ pub(super) struct Stream {
     pub(super) address: String,
     pub(super) node: String,
     pub(super) sender: mpsc::Sender<BytesMut>,
-    pub(super) reader: Reader,
+    pub(super) reader: Box<SessionStream>,
     events: VecDeque<ServerEvent>,
 }
 
@@ -120,20 +119,18 @@ impl Stream {
     /// Returns `None` if the node has ended the stream without an error. Cancel safe.
     pub(super) async fn next(&mut self) -> Result<Option<ServerEvent>, String> {
         while self.events.is_empty() {
-            let Some(run) = poll_fn(|cx| self.reader.poll_run(cx)).await else { break };
-            let run = run.map_err(|status| status_reason(&status))?;
             let mut events = Vec::from(std::mem::take(&mut self.events));
-            for message in messages(&run) {
-                codec::events(&run.slice(message), &mut events).map_err(|err| err.to_string())?;
-            }
+            let read = poll_fn(|cx| self.reader.poll_events(cx, false, &mut events)).await;
             self.events = events.into();
+            let Some(read) = read else { break };
+            read.map_err(|status| status_reason(&status))?;
         }
         Ok(self.events.pop_front())
     }
 
     /// Sends a request and waits for its reply. Other events remain for `next`.
     pub(super) async fn exchange(&mut self, frame: BytesMut) -> Result<Reply, ClientError> {
-        let frame = checked(frame, self.reader.node_frame_max)?;
+        let frame = checked(frame, self.reader.frame_max())?;
         let mut others = VecDeque::new();
         let reply = in_time(async {
             let _ = self.sender.send(frame).await;
@@ -154,10 +151,17 @@ impl Stream {
 
     /// Sends the bye and half-closes. `next` reports a failure.
     pub(super) async fn bye(&mut self) {
-        if let Ok(permits) = self.sender.reserve_many(2).await {
-            let frames = [bye(), BytesMut::new()];
-            permits.zip(frames).for_each(|(permit, frame)| permit.send(frame));
+        let mut events = Vec::new();
+        tokio::select! {
+            biased;
+            Ok(permits) = self.sender.reserve_many(2) => {
+                let frames = [bye(), BytesMut::new()];
+                permits.zip(frames).for_each(|(permit, frame)| permit.send(frame));
+            }
+            // After a thaw, the queue waits until the answer to a ping is read.
+            () = poll_fn(|cx| self.reader.keep_alive(cx, &mut events)) => {}
         }
+        self.events.extend(events);
     }
 }
 

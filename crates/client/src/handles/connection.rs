@@ -41,13 +41,13 @@ impl Connection {
         Self::open(Options::from_env()?).await
     }
 
-    /// Tries each address once, until a node accepts the session.
+    /// Tries the addresses until a node accepts the session. Each address has 20 seconds.
     pub async fn open(options: Options) -> Result<Self, Error> {
         let dial_options = Arc::new(DialOptions::new(&options, || None)?);
         let (router, inbox_bytes) = (Arc::<Router>::default(), options.inbox_bytes);
         let (client, events) = Client::start(options, dial_options, Some(router.clone())).await?;
         let (current_node, node) = watch::channel(client.node());
-        spawn(warnings::log(events, current_node));
+        spawn(warnings::log(events, warnings::CurrentNode(current_node)));
         Ok(Self { client, router, timeout: TIMEOUT, inbox_bytes, node })
     }
 

@@ -13,17 +13,26 @@ use crate::{Event, Events};
 /// The time between two warnings about refusals with the same code.
 const REFUSAL_PAUSE: Duration = Duration::from_secs(10);
 
+/// Reports the session's node, and none after it is dropped, as with its runtime.
+pub(super) struct CurrentNode(pub(super) watch::Sender<Option<String>>);
+
+impl Drop for CurrentNode {
+    fn drop(&mut self) {
+        self.0.send_replace(None);
+    }
+}
+
 /// Runs until the client has closed.
-pub(super) async fn log(mut events: Events, current_node: watch::Sender<Option<String>>) {
+pub(super) async fn log(mut events: Events, current_node: CurrentNode) {
     let (clock, mut quiet_until) = (Clock::new(), HashMap::new());
     while let Some(event) = events.next().await {
         match event {
             Event::Disconnected { reason } => {
                 warn!("the connection has ended, and the client reconnects: {reason}");
-                current_node.send_replace(None);
+                current_node.0.send_replace(None);
             }
             Event::Reconnected { node, .. } | Event::Moved { to: node, .. } => {
-                current_node.send_replace(Some(node));
+                current_node.0.send_replace(Some(node));
             }
             // Another client has taken a presence over, which is no fault.
             Event::Refused { error, .. } if error.code == "not_owner" => {}
@@ -41,5 +50,4 @@ pub(super) async fn log(mut events: Events, current_node: watch::Sender<Option<S
             Event::Messages(_) | Event::Presence(_) => {}
         }
     }
-    current_node.send_replace(None);
 }

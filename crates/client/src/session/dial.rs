@@ -1,5 +1,7 @@
-//! Searches for a node that accepts the client. Tries all known addresses in turn, pauses, and
-//! tries again.
+//! Searches for a node that accepts the client. Tries all known addresses in a round, pauses, and
+//! starts another round.
+//!
+//! Invariant: of the tries that have reached a node, only one at a time sends a hello.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,9 +10,8 @@ use waxwing_base::backoff::Backoff;
 use waxwing_base::types::Time;
 
 use super::AttachmentId;
+use crate::round::{Round, Try};
 
-/// Time limit for connecting to an address.
-pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// Time limit from the hello to the welcome.
 pub(crate) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -21,27 +22,31 @@ const MOVE_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct Dial {
-    /// Addresses that remain in this round.
-    pub(crate) left: VecDeque<String>,
-    /// Addresses that failed in this round, with the reason.
-    pub(crate) tried: Vec<(String, String)>,
-    pub(crate) attempt: Option<Attempt>,
+    pub(crate) round: Round,
+    /// All running tries, also that of `greeting`.
+    pub(crate) tries: Vec<RunningTry>,
+    pub(crate) greeting: Option<Greeting>,
+    /// The time limit of the fence, while publishes are held for it.
+    pub(crate) fence_until: Option<Time>,
     pause: Backoff,
-    wait_until: Option<Time>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Attempt {
+pub(crate) struct RunningTry {
     pub(crate) id: AttachmentId,
-    pub(crate) address: String,
+    pub(crate) of_round: Try,
+    pub(crate) has_reached_node: bool,
+}
+
+/// The try that opens or resumes the session.
+#[derive(Debug)]
+pub(crate) struct Greeting {
+    pub(crate) id: AttachmentId,
     pub(crate) stage: Stage,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum Stage {
-    Connecting {
-        until: Time,
-    },
     /// Connected to the new node. The old node must still answer all requests.
     Fencing {
         until: Time,
@@ -56,50 +61,34 @@ pub(crate) enum Stage {
 }
 
 impl Dial {
-    pub(crate) fn new(left: impl Into<VecDeque<String>>) -> Self {
-        Self {
-            left: left.into(),
-            tried: Vec::new(),
-            attempt: None,
-            pause: Backoff::new(PAUSE_MIN, PAUSE_MAX),
-            wait_until: None,
-        }
+    pub(crate) fn new(addresses: impl IntoIterator<Item = String>) -> Self {
+        let (round, pause) =
+            (Round::new(addresses, Time::ZERO), Backoff::new(PAUSE_MIN, PAUSE_MAX));
+        Self { round, tries: Vec::new(), greeting: None, fence_until: None, pause }
     }
 
-    pub(crate) fn is_due(&self, now: Time) -> bool {
-        self.attempt.is_none() && self.wait_until.is_none_or(|until| until <= now)
+    pub(crate) fn remove(&mut self, id: AttachmentId) -> Option<RunningTry> {
+        Some(self.tries.remove(self.tries.iter().position(|it| it.id == id)?))
     }
 
-    pub(crate) fn begin(&mut self, id: AttachmentId, address: String, now: Time) {
-        // The driver has a shorter time limit. This one applies only if the driver reports nothing.
-        let until = now + CONNECT_MAX + Duration::from_secs(1);
-        self.wait_until = None;
-        self.attempt = Some(Attempt { id, address, stage: Stage::Connecting { until } });
-    }
-
-    pub(crate) fn wait(&mut self, now: Time, random: u64, is_moving: bool) {
+    pub(crate) fn next_pause(&mut self, random: u64, is_moving: bool) -> Duration {
         let pause = self.pause.next(random);
-        self.wait_until = Some(now + if is_moving { pause.min(MOVE_PAUSE_MAX) } else { pause });
+        if is_moving { pause.min(MOVE_PAUSE_MAX) } else { pause }
     }
 
-    pub(crate) fn deadline(&self) -> Option<Time> {
-        match &self.attempt {
-            Some(attempt) => Some(attempt.until()),
-            None => self.wait_until,
-        }
+    pub(crate) fn deadline(&self) -> Time {
+        self.greeting.as_ref().map_or(self.round.next_at, Greeting::until)
     }
 }
 
-impl Attempt {
+impl Greeting {
     fn until(&self) -> Time {
         match self.stage {
-            Stage::Connecting { until }
-            | Stage::Fencing { until, .. }
-            | Stage::Handshake { until, .. } => until,
+            Stage::Fencing { until, .. } | Stage::Handshake { until, .. } => until,
         }
     }
 
-    /// Whether the attempt has timed out. A fence that times out does not end the attempt.
+    /// Whether the greeting has timed out. A fence that times out does not end the greeting.
     pub(crate) fn is_late(&self, now: Time) -> bool {
         !matches!(self.stage, Stage::Fencing { .. }) && self.until() <= now
     }

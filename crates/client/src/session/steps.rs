@@ -3,7 +3,7 @@
 use rand::RngExt as _;
 use waxwing_base::types::Time;
 
-use super::dial::{Attempt, Dial, Stage};
+use super::dial::{Dial, Greeting, RunningTry, Stage};
 use super::presences::PresenceAnswered;
 use super::subscriptions::{Answered, SubscriptionStarts};
 use super::{
@@ -11,58 +11,101 @@ use super::{
     Session, Welcome, dial,
 };
 use crate::message::{Event, Gap};
+use crate::round::Round;
 
 impl Session {
-    pub(super) fn connected(&mut self, id: AttachmentId, now: Time) {
-        let Some(attempt) = self.attempt_mut(id) else { return };
-        if !matches!(attempt.stage, Stage::Connecting { .. }) {
-            return;
+    pub(super) fn connected(&mut self, id: AttachmentId) {
+        let mut tries = self.dial.iter_mut().flat_map(|dial| &mut dial.tries);
+        if let Some(reached) = tries.find(|it| it.id == id) {
+            reached.has_reached_node = true;
         }
-        let Some(current) = &self.current else { return self.send_hello(now) };
+    }
+
+    /// Greets a node that a try has reached, or else starts the next try or round.
+    pub(super) fn advance_dial(&mut self, now: Time) {
+        let Some(dial) = self.dial.as_mut().filter(|dial| dial.greeting.is_none()) else { return };
+        if let Some(id) = dial.tries.iter().find(|it| it.has_reached_node).map(|it| it.id) {
+            self.begin_greeting(id, now);
+        } else if dial.round.is_over() {
+            self.end_round(now);
+        } else if let Some(to) = dial.round.next(now) {
+            self.attachments += 1;
+            let id = AttachmentId(self.attachments);
+            dial.tries.push(RunningTry { id, of_round: to.clone(), has_reached_node: false });
+            self.outputs.push_back(Output::Connect { attachment: id, to });
+        }
+    }
+
+    fn end_round(&mut self, now: Time) {
+        let (random, addresses) = (self.rng.random(), self.next_addresses());
+        let Some(dial) = &mut self.dial else { return };
+        self.outputs.extend(dial.tries.drain(..).map(|it| Output::Drop(it.id)));
+        if self.fresh {
+            self.outputs.push_back(Output::GaveUp(dial.round.take_failures()));
+            return self.finish(false);
+        }
+        dial.round = Round::new(addresses, now + dial.next_pause(random, self.current.is_some()));
+    }
+
+    fn begin_greeting(&mut self, id: AttachmentId, now: Time) {
+        let Some(current) = &self.current else { return self.send_hello(id, now) };
         let current = current.id;
         let fence = self.request_id();
-        let until = now + FENCE_MAX;
-        if let Some(stage) = self.stage_mut() {
-            *stage = Stage::Fencing { until, fence: Some(fence), unanswered: true };
-        }
+        let Some(dial) = &mut self.dial else { return };
+        let until = *dial.fence_until.get_or_insert(now + FENCE_MAX);
+        let stage = Stage::Fencing { until, fence: Some(fence), unanswered: true };
+        self.set_greeting(id, stage);
         self.outputs.push_back(Output::Publishes(None));
         // This request has no names, so it changes nothing. Its answer follows all earlier answers.
         let request = Request::Unsubscribe { id: fence, topics: Vec::new(), patterns: Vec::new() };
         self.outputs.push_back(Output::Send { attachment: current, request });
     }
 
-    pub(super) fn send_hello(&mut self, now: Time) {
+    fn set_greeting(&mut self, id: AttachmentId, stage: Stage) {
+        if let Some(dial) = &mut self.dial {
+            dial.greeting = Some(Greeting { id, stage });
+        }
+    }
+
+    pub(super) fn end_fence(&mut self, now: Time) {
+        if let Some(greeting) = self.dial.as_ref().and_then(|dial| dial.greeting.as_ref()) {
+            self.send_hello(greeting.id, now);
+        }
+    }
+
+    fn send_hello(&mut self, id: AttachmentId, now: Time) {
         let hello = self.request_id();
-        let overlap = self.current.is_some();
-        let Some(attempt) = self.dial.as_mut().and_then(|dial| dial.attempt.as_mut()) else {
-            return;
-        };
-        attempt.stage = Stage::Handshake { until: now + dial::HANDSHAKE_MAX, hello };
+        self.set_greeting(id, Stage::Handshake { until: now + dial::HANDSHAKE_MAX, hello });
         let request = Request::Hello {
             id: hello,
             token: self.token.clone(),
             client: self.settings.client.clone(),
             linger: self.settings.linger,
             epoch: self.epoch,
-            overlap,
+            overlap: self.current.is_some(),
         };
-        self.outputs.push_back(Output::Send { attachment: attempt.id, request });
+        self.outputs.push_back(Output::Send { attachment: id, request });
+    }
+
+    /// Drops all running tries.
+    fn end_dial(&mut self) {
+        let tries = self.dial.take().into_iter().flat_map(|dial| dial.tries);
+        self.outputs.extend(tries.map(|it| Output::Drop(it.id)));
     }
 
     pub(super) fn welcomed(&mut self, id: AttachmentId, welcome: Welcome, now: Time) {
-        if !self.attempt_mut(id).is_some_and(|it| matches!(it.stage, Stage::Handshake { .. })) {
+        if !self.greeting_mut(id).is_some_and(|it| matches!(it.stage, Stage::Handshake { .. })) {
             return;
         }
-        let Some(Attempt { address, .. }) = self.dial.take().and_then(|dial| dial.attempt) else {
-            return;
-        };
+        let Some(chosen) = self.dial.as_mut().and_then(|dial| dial.remove(id)) else { return };
+        self.end_dial();
         if !welcome.token.0.is_empty() {
             self.token = welcome.token;
         }
         self.epoch = welcome.epoch;
         self.session_id = welcome.session_id;
         self.endpoints = welcome.endpoints;
-        let attachment = Attachment { id, address, node: welcome.node };
+        let attachment = Attachment { id, address: chosen.of_round.address, node: welcome.node };
         if self.closing.is_some() {
             self.next = Some(attachment);
             return self.end_session();
@@ -83,22 +126,22 @@ impl Session {
                 self.outputs.push_back(Output::Event(Event::Reconnected { node, resumed }));
             }
         }
-        self.outputs.push_back(Output::Publishes(Some(id)));
         let subscribes = self.subscriptions.restore(id, &mut self.ids);
         let tracks = self.presences.restore(id, welcome.resumed, &mut self.ids);
         for request in subscribes.into_iter().chain(tracks) {
             self.outputs.push_back(Output::Send { attachment: id, request });
         }
         self.send_pending();
+        // Publishes follow the subscriptions, so that the client receives its own messages.
+        self.outputs.push_back(Output::Publishes(Some(id)));
     }
 
     pub(super) fn replied(&mut self, id: AttachmentId, reply: Reply, now: Time) {
-        if let Some(attempt) = self.attempt_mut(id) {
-            if let (Stage::Handshake { hello, .. }, Some(error)) = (&attempt.stage, &reply.error)
+        if let Some(greeting) = self.greeting_mut(id) {
+            if let (Stage::Handshake { hello, .. }, Some(error)) = (&greeting.stage, &reply.error)
                 && *hello == reply.id
             {
-                let reason = error.to_string();
-                self.attempt_failed(reason, now);
+                self.try_failed(id, &error.to_string(), now);
             }
             return;
         }
@@ -198,8 +241,8 @@ impl Session {
     }
 
     pub(super) fn ended(&mut self, id: AttachmentId, end: Result<(), String>, now: Time) {
-        if self.attempt_mut(id).is_some() {
-            self.attempt_failed(reason(end), now);
+        if self.dial.iter().flat_map(|dial| &dial.tries).any(|it| it.id == id) {
+            self.try_failed(id, &reason(end), now);
         } else if self.next.as_ref().is_some_and(|next| next.id == id) {
             if self.leaving.is_some() {
                 // Its held messages are still delivered after `current` has ended.
@@ -239,7 +282,7 @@ impl Session {
                 self.outputs.push_back(Output::Publishes(None));
                 self.dial = Some(Dial::new(self.all_addresses(&old.address)));
             } else if let Some(Stage::Fencing { .. }) = self.stage_mut() {
-                self.send_hello(now);
+                self.end_fence(now);
             } else {
                 self.outputs.push_back(Output::Publishes(None));
             }
@@ -266,36 +309,28 @@ impl Session {
         }
     }
 
-    pub(super) fn attempt_failed(&mut self, reason: String, now: Time) {
-        let random = self.rng.random();
+    pub(super) fn try_failed(&mut self, id: AttachmentId, reason: &str, now: Time) {
         let Some(dial) = &mut self.dial else { return };
-        let Some(attempt) = dial.attempt.take() else { return };
-        self.outputs.push_back(Output::Drop(attempt.id));
+        let Some(RunningTry { of_round, has_reached_node, .. }) = dial.remove(id) else { return };
+        self.outputs.push_back(Output::Drop(id));
+        dial.greeting.take_if(|greeting| greeting.id == id);
+        dial.round.fail(&of_round, reason, has_reached_node, now);
+        // A fence can take longer than a node waits for the hello. Publishes stay held then.
+        let is_too_early = self.current.is_some() && reason.ends_with("(no_hello)");
+        if is_too_early {
+            dial.round.try_again(of_round.address, now);
+        }
+        if dial.greeting.is_some() {
+            return;
+        }
+        dial.fence_until.take_if(|_| !is_too_early);
         if self.closing.is_some() {
             return self.end_session();
         }
-        dial.tried.push((attempt.address, reason));
-        if dial.left.is_empty() {
-            let tried = std::mem::take(&mut dial.tried);
-            dial.wait(now, random, self.current.is_some());
-            if self.fresh {
-                self.outputs.push_back(Output::GaveUp(tried));
-                return self.finish(false);
-            }
-            self.start_round();
-        }
         // The old node still accepts requests, or reports an error if it does not.
-        if let Some(current) = &self.current {
+        if let Some(current) = self.current.as_ref().filter(|_| !is_too_early) {
             self.outputs.push_back(Output::Publishes(Some(current.id)));
             self.send_pending();
-        }
-    }
-
-    /// Lets the client try all known addresses again.
-    pub(super) fn start_round(&mut self) {
-        let left = self.next_addresses();
-        if let Some(dial) = &mut self.dial {
-            dial.left = left;
         }
     }
 
@@ -312,9 +347,7 @@ impl Session {
     }
 
     fn end_session(&mut self) {
-        if let Some(attempt) = self.dial.take().and_then(|dial| dial.attempt) {
-            self.outputs.push_back(Output::Drop(attempt.id));
-        }
+        self.end_dial();
         // The newest attachment represents the session.
         if let Some(next) = self.next.take()
             && let Some(old) = self.current.replace(next)

@@ -58,7 +58,7 @@ impl Script {
 
 fn describe(output: &Output) -> String {
     match output {
-        Output::Connect { attachment, address } => format!("connect {} {address}", attachment.0),
+        Output::Connect { attachment, to } => format!("connect {} {}", attachment.0, to.address),
         Output::Send { attachment, request } => match request {
             Request::Hello { token, epoch, overlap, .. } => {
                 format!(
@@ -172,6 +172,13 @@ fn refused(attachment: u32, reply: u64, code: &str) -> Input {
     Input::Replied(id(attachment), Reply { id: reply, error: Some(error), ..Reply::default() })
 }
 
+/// The outputs of a reconnect that restore the session. Publishes must follow them.
+fn requests(outputs: &[String]) -> &[String] {
+    let (last, requests) = outputs[2..].split_last().unwrap();
+    assert!(last.starts_with("publishes Some"), "{outputs:?}");
+    requests
+}
+
 const NOTHING: [&str; 0] = [];
 
 #[test]
@@ -183,6 +190,20 @@ fn first_round_tries_all_addresses_then_fails() {
     // The node sends no welcome.
     assert_eq!(script.due(), ["drop 2", "gave up after 2", "closed clean false"]);
     assert_eq!(script.handle(Input::Tick), NOTHING);
+}
+
+#[test]
+fn only_one_concurrent_try_sends_a_hello() {
+    let mut script = Script::new(&["a:1", "b:1"]);
+    script.handle(Input::Start);
+    assert_eq!([script.due(), script.due()], [["connect 2 b:1"], ["connect 3 a:1"]]);
+    assert_eq!(script.handle(Input::Connected(id(3))), ["3 hello token 0 epoch 0 overlap false"]);
+    assert_eq!(script.handle(Input::Connected(id(2))), NOTHING);
+    assert_eq!(script.handle(broke(3)), ["drop 3", "2 hello token 0 epoch 0 overlap false"]);
+    assert_eq!(
+        script.handle(welcomed(2, "b", false, &[]))[..3],
+        ["drop 1", "deliver 2", "started"]
+    );
 }
 
 #[test]
@@ -200,9 +221,9 @@ fn reconnect_restores_subscriptions() {
         [
             "deliver 2",
             "reconnected b false",
-            "publishes Some(2)",
             "2 subscribe #8 [\"t\", \"u\"] []",
             "2 subscribe #10 [\"v\"] []",
+            "publishes Some(2)",
         ]
     );
     assert_eq!(script.handle(replied(2, 8)), ["2 missed [\"t\", \"u\"]"]);

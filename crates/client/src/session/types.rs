@@ -8,6 +8,7 @@ use waxwing_base::types::TokenBytes;
 use super::presences::{PresenceAnswers, PresenceRequest};
 use crate::message::{Event, Published, ServerError, TopicResult};
 use crate::presence::{Track, Untrack};
+use crate::round::Try;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct AttachmentId(pub(crate) u32);
@@ -132,7 +133,7 @@ pub(crate) enum Request {
 #[derive(Debug, Clone)]
 pub(crate) enum Input {
     Start,
-    /// The connection is established.
+    /// A node has started its response, and waits for the hello.
     Connected(AttachmentId),
     Welcomed(AttachmentId, Welcome),
     /// A reply to a request of the session. The publish queue handles replies to confirmed
@@ -166,7 +167,7 @@ pub(crate) enum Input {
 pub(crate) enum Output {
     Connect {
         attachment: AttachmentId,
-        address: String,
+        to: Try,
     },
     Send {
         attachment: AttachmentId,

@@ -7,10 +7,12 @@ use tonic::{Code, Response, Status};
 use waxwing_base::types::Time;
 
 use super::Calls;
-use crate::connect::{self, error_code, reason, status_message, status_reason};
+use crate::connect::{self, Connector, error_code, reason, status_message, status_reason};
 use crate::lease::types::LeaseError;
 use crate::message::ServerError;
-use crate::session::CONNECT_MAX;
+
+/// The time limit for a TCP connection or a TLS handshake, after which the next node is called.
+const CONNECT_MAX: Duration = Duration::from_secs(2);
 
 /// Why a call to one node failed.
 pub(super) enum CallFailure {
@@ -74,8 +76,9 @@ impl Calls {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
+        // A slow name lookup has its own time limit.
+        let channel = self.channel(address).await.map_err(CallFailure::Passing)?;
         let attempt = async {
-            let channel = self.channel(address).await.map_err(CallFailure::Passing)?;
             let sent = self.clock.now();
             let answer = call(channel.clone()).await;
             *self.last.lock() = Some((address.to_owned(), channel));
@@ -104,10 +107,11 @@ impl Calls {
         if let Some((_, channel)) = last.filter(|(last, _)| last == address) {
             return Ok(channel);
         }
-        let endpoint =
-            connect::endpoint(address, CONNECT_MAX).map_err(|error| error.to_string())?;
-        let channel = connect::channel(&endpoint, self.dial_options.tls.as_ref());
-        channel.await.map_err(|err| reason(&err))
+        let endpoint = connect::endpoint(address, self.dial_options.timeout)
+            .map_err(|error| error.to_string())?;
+        let mut connector = Connector::new(self.dial_options.tls.as_ref());
+        connector.tcp.step_max = Some(CONNECT_MAX);
+        connector.connect(&endpoint).await.map_err(|err| reason(&err))
     }
 }
 

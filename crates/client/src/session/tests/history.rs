@@ -39,7 +39,7 @@ fn reconnected() -> Script {
     let outputs = script.handle(welcomed(2, "b", false, &["b:1"]));
     let kept = format!("2 subscribe #10 [\"kept\"] [] since [{AT:?}]");
     assert_eq!(
-        outputs[3..],
+        requests(&outputs),
         ["2 subscribe #8 [\"plain\"] []", &*kept, "2 subscribe #12 [] [\"p*\"]"]
     );
     script
@@ -114,7 +114,7 @@ fn unsubscribed_topic_has_no_position() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", false, &["b:1"]));
-    assert_eq!(outputs[3], "2 subscribe #12 [\"kept\", \"plain\"] []");
+    assert_eq!(requests(&outputs)[0], "2 subscribe #12 [\"kept\", \"plain\"] []");
 }
 
 #[test]

@@ -14,7 +14,7 @@ fn move_leaves_old_node_after_subscribing() {
     assert_eq!(script.handle(Input::AllAnswered(id(1))), ["2 hello token 16 epoch 1 overlap true"]);
     assert_eq!(
         script.handle(welcomed(2, "b", true, &["b:1"])),
-        ["publishes Some(2)", "2 subscribe #10 [\"t\"] []", "2 subscribe #12 [\"v\"] []"]
+        ["2 subscribe #10 [\"t\"] []", "2 subscribe #12 [\"v\"] []", "publishes Some(2)"]
     );
     assert_eq!(script.handle(replied(2, 10)), ["1 bye keep true"]);
     assert_eq!(script.handle(replied(2, 12)), ["answer 2 ok"]);
@@ -30,6 +30,18 @@ fn unanswered_fence_delays_move_for_limited_time() {
     script.handle(Input::Connected(id(2)));
     assert_eq!(script.due(), ["2 hello token 16 epoch 1 overlap true"]);
     assert_eq!(script.now.as_millis(), 30_000);
+}
+
+#[test]
+fn long_fence_holds_publishes_and_connects_again() {
+    let mut script = Script::subscribed(&["a:1"], &[]);
+    script.handle(go_away(1, &["b:1"]));
+    script.handle(Input::Connected(id(2)));
+    let impatient = Input::Ended(id(2), Err("no hello within limits.handshake (no_hello)".into()));
+    script.now = Time::from_millis(10_000);
+    assert_eq!(script.handle(impatient), ["drop 2", "connect 3 b:1"]);
+    script.handle(Input::Connected(id(3)));
+    assert_eq!(script.session.deadline(), Some(Time::from_millis(30_000)));
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn resumed_session_updates_or_tracks_presences() {
     script.handle(Input::Connected(id(2)));
     assert_eq!(
         script.handle(welcomed(2, "b", true, &["a:1", "b:1"]))[2..],
-        ["publishes Some(2)", "2 update #12 room/alice r1", "2 update #14 room/bob r2",]
+        ["2 update #12 room/alice r1", "2 update #14 room/bob r2", "publishes Some(2)"]
     );
     assert_eq!(script.handle(refused(2, 12, "not_tracked")), ["2 track #16 room/alice r1"]);
     // Another session has taken bob over, so the client never tracks him again.
@@ -51,7 +51,7 @@ fn resumed_session_updates_or_tracks_presences() {
     script.handle(broke(2));
     script.handle(Input::Connected(id(3)));
     let outputs = script.handle(welcomed(3, "a", true, &["a:1"]));
-    assert_eq!(outputs[3..], ["3 update #22 room/alice r1"]);
+    assert_eq!(requests(&outputs), ["3 update #22 room/alice r1"]);
     assert_eq!(script.handle(done(3, 22, "A")), ["3 watch #24 room"]);
 }
 
@@ -62,7 +62,7 @@ fn new_session_tracks_all_presences() {
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", false, &["b:1"]));
     let expected = ["2 track #12 room/alice r1", "2 track #14 room/bob r2", "2 watch #16 room"];
-    assert_eq!(outputs[3..], expected);
+    assert_eq!(requests(&outputs), expected);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn calls_without_connection_go_to_next_node() {
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
     assert_eq!(
-        outputs[3..],
+        requests(&outputs),
         ["2 update #12 room/bob r2", "2 untrack #14 room/alice", "2 update #16 room/bob r3",]
     );
     assert_eq!(script.handle(done(2, 14, "")), ["answer 3 ok "]);
@@ -96,7 +96,7 @@ fn rejected_track_is_dropped_and_revisions_are_stable() {
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
     let expected = ["2 update #18 room/alice r1", "2 update #20 room/bob r2"];
-    assert_eq!(outputs[3..5], expected);
+    assert_eq!(requests(&outputs)[..2], expected);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn session_repeats_last_untracks() {
     script.handle(broke(2));
     script.handle(Input::Connected(id(3)));
     let outputs = script.handle(welcomed(3, "b", false, &["b:1"]));
-    assert_eq!(outputs.last().unwrap(), "3 untrack #16 room/carol");
+    assert_eq!(requests(&outputs).last().unwrap(), "3 untrack #16 room/carol");
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn watch_is_restored_if_any_request_succeeded() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
-    assert_eq!(outputs.last().unwrap(), "2 watch #10 room");
+    assert_eq!(requests(&outputs).last().unwrap(), "2 watch #10 room");
 }
 
 #[test]

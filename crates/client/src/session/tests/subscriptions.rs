@@ -21,7 +21,7 @@ fn rejected_names_are_not_restored() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
-    assert_eq!(outputs.last().unwrap(), "2 subscribe #8 [\"t\"] []");
+    assert_eq!(requests(&outputs).last().unwrap(), "2 subscribe #8 [\"t\"] []");
     assert_eq!(
         script.handle(Input::Replied(id(2), refused(&["t"], 8))),
         ["refused Some(\"t\") no"]
@@ -68,7 +68,7 @@ fn topic_is_restored_if_any_subscribe_succeeded() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", true, &["b:1"]));
-    assert_eq!(outputs.last().unwrap(), "2 subscribe #10 [\"t\"] []");
+    assert_eq!(requests(&outputs).last().unwrap(), "2 subscribe #10 [\"t\"] []");
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn rejected_restoration_is_repeated_in_parts() {
     script.handle(broke(2));
     script.handle(Input::Connected(id(3)));
     let outputs = script.handle(welcomed(3, "b", true, &["b:1"]));
-    assert_eq!(outputs.last().unwrap(), "3 subscribe #20 [\"t\", \"u\"] []");
+    assert_eq!(requests(&outputs).last().unwrap(), "3 subscribe #20 [\"t\", \"u\"] []");
 }
 
 #[test]
