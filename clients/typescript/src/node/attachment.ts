@@ -1,12 +1,12 @@
 import type { ClientHttp2Stream } from 'node:http2';
 import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
-import { NoConnection } from './dial.js';
+import { Liveness } from './liveness.js';
 import type { Losses } from './losses.js';
 import { methods, type Event, type Hello, type Reply, type Request, type ServerFrame, type Welcome } from './proto.js';
 import { callError, Connection, late, nodeError, FLUSH } from './rpc.js';
 import type { Settings } from './settings.js';
-import { deferred, settleable, waitAtMost, within, type Deferred } from './time.js';
+import { deferred, settleable, waitAtMost, type Deferred } from './time.js';
 import { encode, PREFIX, type DeepPartial } from './wire.js';
 
 /** Only small messages share a frame. */
@@ -18,12 +18,14 @@ const OVERHEAD = 500;
 /** One request with a reply follows this many that request none, or the first after these milliseconds. */
 const CONFIRM_EVERY = 256;
 const CONFIRM_DELAY = 500;
-/** Milliseconds between two empty frames. */
-const KEEP_ALIVE = 5000;
 /** Bytes that wait for the connection. Above this, `tell` waits. */
 const QUEUED_MAX = 1 << 20;
 /** Minimum milliseconds between two searches for requests that are past their deadline. */
 const EXPIRY_STEP = 50;
+/** Requests an empty frame, because a proxy may pass the headers of a response only with data. */
+const EARLY_FRAME = { 'x-waxwing-early-frame': '1' };
+/** Milliseconds until a ping replaces that frame, which nodes before 0.7.0 don't send. */
+const FLUSH_PROXY = 500;
 
 type Body = Omit<DeepPartial<Request>, 'id'>;
 
@@ -50,6 +52,13 @@ interface Pending {
   reject: (error: Error) => void;
 }
 
+/** The requests that wait for the answer to a ping. */
+interface Hold {
+  frames: Buffer[];
+  /** The calls that would repeat their requests on another attachment, in their order. */
+  callers: Set<{ reject: (error: Error) => void; release?: () => void }>;
+}
+
 /**
  * One connection of a session. It keeps the events of the node until `listen`. Answers do not wait
  * for that.
@@ -63,13 +72,18 @@ export class Attachment {
   error?: WaxwingError;
   hasEnded = false;
   hasSentBye = false;
+  /** A GOAWAY of HTTP/2 has begun the move. */
+  isClosedByProxy = false;
   /** Receives the failures of `tell`. */
   losses?: Losses;
 
   readonly connection: Connection;
   private stream?: ClientHttp2Stream;
   private drained?: Deferred<void>;
-  private keepAlive?: NodeJS.Timeout;
+  private liveness?: Liveness;
+  private hold?: Hold;
+  private isWelcome = false;
+  private hasGoAway = false;
   private ids = 0;
   /** Messages that request no reply, and how many of them the node certainly has. */
   private oneWay = 0;
@@ -118,33 +132,62 @@ export class Attachment {
     return this.unconfirmed > 0 || [...this.pending.values()].some(({ isRepeatable }) => !isRepeatable);
   }
 
-  connect(milliseconds: number): Promise<void> {
-    return within(milliseconds / 1000, this.connection.open(), () => new NoConnection('no connection in time'));
-  }
-
-  async hello(hello: DeepPartial<Hello>, milliseconds: number): Promise<Welcome> {
+  /** Opens the stream. A running node starts its response before the hello. */
+  async connect(): Promise<void> {
+    await this.connection.open();
     const receive = ({ events }: ServerFrame) => events.forEach((event) => this.receive(event));
-    this.stream = this.connection.stream(methods.open, receive, (error) => {
+    const end = (error?: Error) => {
       if (!error && !this.hasEnded && this.hasSentBye && !this.isIgnored) this.confirmed = this.oneWay;
       this.close(error && callError(error));
-    });
-    this.stream.on('response', (headers) => {
-      this.frameMax = Number(headers['waxwing-frame-max']) || FRAME_MAX;
-    });
-    this.connection.onSilence(() => this.close(late()));
-    // The node ends a silent connection, and its ping may wait behind messages.
-    this.keepAlive = setInterval(() => this.write([]), KEEP_ALIVE).unref();
+    };
+    this.stream = this.connection.stream(methods.open, receive, end, EARLY_FRAME);
     this.stream.on('drain', () => {
       this.drained?.resolve();
       this.drained = undefined;
     });
-    const timer = setTimeout(() => this.close(late()), milliseconds);
+    // A proxy that allows one call for each connection would cause endless moves.
+    this.connection.onGoAway(() => {
+      if (!this.isWelcome || this.hasGoAway) return;
+      this.isClosedByProxy = true;
+      this.receive({ goAway: { reason: '', grace: null, endpoints: [] } });
+    });
+    const started = deferred<void>();
+    this.stream.on('response', (headers) => {
+      this.frameMax = Number(headers['waxwing-frame-max']) || FRAME_MAX;
+      if (Number(headers[':status']) === 200 && !('grpc-status' in headers)) started.resolve();
+    });
+    const timer = setTimeout(() => this.connection.flushProxy(), FLUSH_PROXY);
+    await Promise.race([started.promise, this.welcome.promise]).finally(() => clearTimeout(timer));
+  }
+
+  async hello(hello: DeepPartial<Hello>): Promise<Welcome> {
+    if (this.hasEnded) return this.welcome.promise;
+    this.connection.takeSessionBytes(); // the early frame is no answer to the hello
+    this.liveness = new Liveness({
+      hasHeard: () => this.connection.takeSessionBytes(),
+      ping: () => {
+        this.connection.notePing();
+        if (!this.hasSentBye) void this.ping();
+      },
+      thaw: () => this.holdRequests(),
+      end: () => this.close(late()),
+    });
     this.send({ id: 1, hello });
-    try {
-      return await this.welcome.promise;
-    } finally {
-      clearTimeout(timer);
-    }
+    return this.welcome.promise;
+  }
+
+  /** Holds later requests until the node has answered a ping. Another attachment can then take them. */
+  private holdRequests(): void {
+    if (this.hold || this.hasSentBye) return;
+    const answer = this.ping();
+    const { frames, callers }: Hold = (this.hold = { frames: [], callers: new Set() });
+    void answer.then(() => {
+      this.hold = undefined;
+      if (this.hasEnded) return;
+      frames.forEach((frame) => this.stream?.write(frame));
+      if (this.hasSentBye) this.stream?.end();
+      callers.forEach(({ release }) => release?.());
+    });
   }
 
   /**
@@ -154,9 +197,11 @@ export class Attachment {
    */
   ask(body: Body, isRepeatable = true, deadline = Infinity): Promise<Reply> {
     if (this.hasEnded) return Promise.reject(new Unsent());
+    this.liveness?.noticeThaw();
     this.ids += 2;
     const { promise: answer, resolve, reject } = settleable<Reply>();
     this.pending.set(this.ids, { isRepeatable, oneWay: this.oneWay, deadline, answer, resolve, reject });
+    this.hold?.callers.add({ reject });
     if (deadline < this.nextExpiry) this.setExpiry(deadline);
     this.send({ id: this.ids, ...body });
     return answer;
@@ -197,18 +242,41 @@ export class Attachment {
 
   /**
    * Queues a request that is answered only if it fails. Then waits while the connection is busy, but
-   * not beyond `deadline`, a value of `performance.now()`.
+   * not beyond `deadline`, a value of `performance.now()`. An async function would fail later than
+   * `ask`, so repeated publishes would change their order.
    */
-  async tell(body: Body, deadline: number): Promise<void> {
+  tell(body: Body, deadline: number): Promise<void> | undefined {
     if (this.hasEnded || this.hasSentBye) throw new Unsent();
     const bytes = (payloadOf(body)?.length ?? 0) + (body.respond ? OVERHEAD : 0);
     if (bytes > this.frameMax) throw frameTooLarge('payload_too_large', bytes, this.frameMax);
+    this.liveness?.noticeThaw();
     this.send({ id: 0, ...body });
     this.oneWay += 1;
     if (this.oneWay % CONFIRM_EVERY === 0) void this.ping();
     else this.confirmTimer ??= setTimeout(() => void this.ping(), CONFIRM_DELAY).unref();
-    if (!this.stream || this.stream.writableLength <= QUEUED_MAX) return;
-    await waitAtMost((this.drained ??= deferred()).promise, Math.max(0, deadline - performance.now()) / 1000);
+    if (this.hold) return this.awaitRelease(this.hold, deadline);
+    if (!this.stream || this.stream.writableLength <= QUEUED_MAX) return undefined;
+    return waitAtMost((this.drained ??= deferred()).promise, Math.max(0, deadline - performance.now()) / 1000);
+  }
+
+  /** After `deadline`, the message stays queued without its caller. */
+  private awaitRelease({ callers }: Hold, deadline: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const caller = {
+        reject: (error: Error) => {
+          clearTimeout(timer);
+          this.oneWay -= 1;
+          reject(error);
+        },
+        release: () => {
+          clearTimeout(timer);
+          callers.delete(caller);
+          resolve();
+        },
+      };
+      const timer = setTimeout(caller.release, Math.max(0, deadline - performance.now()));
+      callers.add(caller);
+    });
   }
 
   /** Sends a request without an effect. Its answer shows that the node has the earlier ones. */
@@ -227,8 +295,9 @@ export class Attachment {
 
   /** Asks like `ask`, for a subscription that the session had before. */
   restore(body: Body): Promise<Reply> {
-    this.restored.add(this.ids + 2);
-    return this.ask(body);
+    const answer = this.ask(body);
+    this.restored.add(this.ids);
+    return answer;
   }
 
   /** Waits until the node has answered all requests. */
@@ -259,7 +328,7 @@ export class Attachment {
     if (this.hasEnded || this.hasSentBye) return this.end;
     this.send({ bye: { keepSession } });
     this.hasSentBye = true;
-    this.stream?.end(); // otherwise, haproxy reports an error when the node ends the stream
+    if (!this.hold) this.stream?.end(); // otherwise, haproxy reports an error when the node ends the stream
     const timer = setTimeout(() => this.close(late()), Math.max(milliseconds, this.isSending ? FLUSH : 0));
     await this.end;
     clearTimeout(timer);
@@ -269,9 +338,10 @@ export class Attachment {
     if (this.hasEnded) return;
     this.hasEnded = true;
     this.error = error;
-    clearInterval(this.keepAlive);
+    this.liveness?.stop();
     this.setExpiry(Infinity);
     clearTimeout(this.confirmTimer);
+    this.hold?.callers.forEach(({ reject }) => reject(new Unsent()));
     if (this.unconfirmed > 0) this.losses?.unconfirmed(this.unconfirmed);
     this.drained?.resolve();
     this.welcome.reject(error ?? new WaxwingError('no_node', 'the node has ended the stream'));
@@ -287,7 +357,11 @@ export class Attachment {
   }
 
   private receive(event: Event): void {
-    if (event.welcome) return this.welcome.resolve(event.welcome);
+    if (event.welcome) {
+      this.isWelcome = true;
+      return this.welcome.resolve(event.welcome);
+    }
+    if (event.goAway) this.hasGoAway = true;
     if (event.reply && !this.answer(event.reply)) return;
     if (this.listener) return this.listener(event);
     this.kept.push(event);
@@ -330,8 +404,10 @@ export class Attachment {
   private write(requests: DeepPartial<Request>[]): void {
     if (this.hasEnded || this.hasSentBye) return;
     const frame = this.encode(requests);
-    if (!(frame instanceof WaxwingError)) this.stream?.write(frame);
-    else if (requests.length > 1) requests.forEach((request) => this.write([request]));
+    if (!(frame instanceof WaxwingError)) {
+      if (this.hold) this.hold.frames.push(frame);
+      else this.stream?.write(frame);
+    } else if (requests.length > 1) requests.forEach((request) => this.write([request]));
     else this.refuse(requests[0]?.id ?? 0, frame);
   }
 

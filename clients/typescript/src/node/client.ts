@@ -239,7 +239,7 @@ export class Client {
     checkNames(topic);
     const entries = [];
     for (let page = ''; ;) {
-      const answer = await this.nodes.call('list', { topic, page }, this.settings.timeout * 1000);
+      const answer = await this.nodes.repeat('list', { topic, page });
       entries.push(...answer.entries);
       if (!answer.nextPage) return groupByKey(entries);
       page = answer.nextPage;
@@ -251,7 +251,7 @@ export class Client {
     this.check('remove(user, topic, options)', options, ['refuseFor']);
     const { seconds, ...names } = removal(user, topic, options);
     const request = { ...names, refuseFor: seconds === undefined ? null : toDuration(seconds) };
-    return (await this.nodes.call('removeUser', request, this.settings.timeout * 1000)).unconfirmed;
+    return (await this.nodes.repeat('removeUser', request)).unconfirmed;
   }
 
   /** Lists `key` as present, until `end` or `close`. It is the name of a person, such as a user id. */

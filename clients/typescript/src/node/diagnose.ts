@@ -3,6 +3,8 @@ import { connect as connectTls } from 'node:tls';
 import { isOtherAuthority, KEY_STEP, OTHER_AUTHORITY } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { hostOf } from './addresses.js';
+import { LateLookup, NoConnection } from './dial.js';
+import { callError } from './rpc.js';
 import type { Settings, Tls } from './settings.js';
 
 /** Why an address does not work, and what to do. */
@@ -13,6 +15,7 @@ interface Finding {
 
 const START = 'start a cluster with `waxwing dev`, or check the addresses';
 const PORT = 'check the port: 7400 is for gRPC by default, 7402 for HTTP and 7403 for Redis clients';
+const NAME_SERVERS = 'check the name servers of this host, or raise timeout';
 const NOT_GRPC = { reason: 'this is no gRPC port', step: PORT };
 const SILENT = {
   reason: 'no answer in time, although the port accepts connections',
@@ -22,24 +25,26 @@ const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'; // how g
 const SETTINGS = 4; // the type of the first HTTP/2 frame
 
 /**
- * Returns the error if no address accepts the client. `failures` has an error of the node, or
- * nothing if there was no connection. The function connects once more to find out why.
+ * Returns the error if no address accepts the client. If there was no connection, the function may
+ * connect once more to find out why.
  */
-export async function explain(
-  failures: Map<string, WaxwingError | undefined>,
-  settings: Settings,
-): Promise<WaxwingError> {
+export async function explain(failures: Map<string, Error>, settings: Settings): Promise<WaxwingError> {
   const found = await Promise.all(
-    [...failures].map(async ([address, error]) => {
-      const finding = error ? ofNode(error) : await diagnose(address, settings.tls?.());
-      return { address, ...finding };
-    }),
+    [...failures].map(async ([address, error]) => ({ address, ...(await findingOf(address, error, settings)) })),
   );
   const lines = found.map(({ address, reason }) => `\n  ${address}: ${reason}`);
   const step = found.map((finding) => finding.step).find((it) => it !== START) ?? START;
-  const answer = [...failures.values()].find(Boolean);
+  const [answer] = [...failures.values()].filter((error) => !(error instanceof NoConnection)).map(callError);
   const problem = answer ? 'no Waxwing node accepts the client' : 'no Waxwing node answers';
   return new WaxwingError(answer?.code ?? 'no_node', `${problem}:${lines.join('')}\n${step}`);
+}
+
+async function findingOf(address: string, error: Error, settings: Settings): Promise<Finding> {
+  if (!(error instanceof NoConnection)) return ofNode(callError(error));
+  if (error instanceof LateLookup) return { reason: error.message, step: NAME_SERVERS };
+  const cause = error.cause as NodeJS.ErrnoException | undefined;
+  const isCertain = cause?.syscall === 'getaddrinfo' || cause?.code === 'ECONNREFUSED';
+  return isCertain ? ofError(cause) : diagnose(address, settings.tls?.());
 }
 
 function ofNode(error: WaxwingError): Finding {
@@ -76,7 +81,7 @@ function diagnose(address: string, tls: Tls | undefined): Promise<Finding> {
       end(tls?.servername && isOtherAuthority(error.code ?? '') ? OTHER_AUTHORITY : ofError(error)),
     );
     socket.once('close', () => end(NOT_GRPC));
-    socket.setTimeout(1000, () => end(isOpen ? SILENT : { reason: 'no answer in time', step: START }));
+    socket.setTimeout(1000, () => end(isOpen ? SILENT : { reason: 'no TCP connection in time', step: START }));
   });
 }
 
@@ -93,7 +98,7 @@ function ofError({ code = '', message }: NodeJS.ErrnoException): Finding {
   const known: Record<string, Finding> = {
     ECONNREFUSED: { reason: 'connection refused', step: START },
     ENOTFOUND: { reason: 'unknown host name', step: START },
-    EAI_AGAIN: { reason: 'the name server does not answer', step: START },
+    EAI_AGAIN: { reason: 'the name server does not answer', step: NAME_SERVERS },
     ECONNRESET: NOT_GRPC,
     ERR_SSL_WRONG_VERSION_NUMBER: {
       reason: 'the port uses no TLS',

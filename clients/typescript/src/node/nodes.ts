@@ -3,6 +3,7 @@ import type { Calls } from './proto.js';
 import { callError, Connection, type StatusError } from './rpc.js';
 import type { Session } from './session.js';
 import type { Settings } from './settings.js';
+import { isTemporary } from './streams.js';
 import type { DeepPartial } from './wire.js';
 
 /**
@@ -26,6 +27,21 @@ export class Nodes {
     private readonly settings: Settings,
     private readonly session: Session,
   ) {}
+
+  /** Repeats a call until a node answers it, or the client's timeout is over. */
+  async repeat<Name extends keyof Calls>(name: Name, request: DeepPartial<Calls[Name][0]>): Promise<Calls[Name][1]> {
+    const end = performance.now() + this.settings.timeout * 1000;
+    for (const backoff = this.session.newBackoff(500); ;) {
+      try {
+        return await this.call(name, request, end - performance.now());
+      } catch (error) {
+        if (!isTemporary(error as WaxwingError)) throw error;
+        await backoff.pause();
+        if (this.session.isClosed) throw new WaxwingError('closed', 'the client is closed');
+        if (performance.now() >= end) throw error;
+      }
+    }
+  }
 
   /** `milliseconds` is the time limit of one node. The first `skipped` nodes come last. */
   async call<Name extends keyof Calls>(

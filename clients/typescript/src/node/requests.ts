@@ -1,6 +1,6 @@
 // The stream that the requests and responses of a client share. Invariant: none is sent twice.
 import { WaxwingError } from '../errors.js';
-import type { Attachment } from './attachment.js';
+import { Unsent, type Attachment } from './attachment.js';
 import { Losses } from './losses.js';
 import type { CallRequest, CallResponse } from './proto.js';
 import { BYE } from './session.js';
@@ -29,7 +29,7 @@ export class Requests {
 
   respond(respond: Partial<CallResponse>): Promise<void> {
     const end = performance.now() + this.streams.settings.timeout * 1000;
-    return this.withStream(end, (stream) => stream.tell({ respond }, end));
+    return this.withStream(end, async (stream) => stream.tell({ respond }, end));
   }
 
   /** Waits until the nodes have read all responses. */
@@ -55,7 +55,11 @@ export class Requests {
         if (performance.now() >= end) throw late();
       }
     }
-    return send(this.current);
+    const stream = this.current;
+    return send(stream).catch((error: unknown) => {
+      if (!(error instanceof Unsent) || !stream.hasEnded || this.closing.signal.aborted) throw error;
+      return this.withStream(end, send);
+    });
   }
 
   private replace(): Promise<void> {

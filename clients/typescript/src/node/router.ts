@@ -51,10 +51,7 @@ export class Router implements SessionListener {
   }
 
   messages({ topic, messages }: proto.Batch): void {
-    let receivers = this.names.topics.get(topic);
-    for (const [pattern, subscriptions] of this.names.patterns) {
-      if (matches(pattern, topic)) receivers = receivers ? new Set([...receivers, ...subscriptions]) : subscriptions;
-    }
+    const receivers = this.receivers(topic);
     if (!receivers) return;
     for (const sent of messages) {
       const message = toMessage(topic, sent);
@@ -63,7 +60,14 @@ export class Router implements SessionListener {
   }
 
   gap(topics: readonly string[], reason: string, missing?: number): void {
-    this.all().forEach((subscription) => subscription.lose(topics, reason, missing));
+    if (topics.length === 0) return this.all().forEach((subscription) => subscription.lose([], reason, missing));
+    const lost = new Map<Subscription<unknown>, string[]>();
+    for (const name of topics) {
+      // After a reconnect, the name can be that of a pattern.
+      const receivers = new Set([...(this.receivers(name) ?? []), ...(this.names.patterns.get(name) ?? [])]);
+      receivers.forEach((subscription) => addTo(lost, subscription, name));
+    }
+    lost.forEach((names, subscription) => subscription.lose(names, reason, missing));
   }
 
   mark({ topic, position }: proto.Mark): void {
@@ -78,10 +82,22 @@ export class Router implements SessionListener {
     [...(this.names[kind].get(name) ?? [])].forEach((subscription) => subscription.close(error));
   }
 
+  private receivers(topic: string): Set<Subscription<unknown>> | undefined {
+    let receivers = this.names.topics.get(topic);
+    for (const [pattern, subscriptions] of this.names.patterns) {
+      if (matches(pattern, topic)) receivers = receivers ? new Set([...receivers, ...subscriptions]) : subscriptions;
+    }
+    return receivers;
+  }
+
   private all(): Set<Subscription<unknown>> {
     const { topics, patterns } = this.names;
     return new Set([...topics.values(), ...patterns.values()].flatMap((subscriptions) => [...subscriptions]));
   }
+}
+
+export function addTo<Key>(lists: Map<Key, string[]>, key: Key, name: string): void {
+  if (!lists.get(key)?.push(name)) lists.set(key, [name]);
 }
 
 export function toMessage(topic: string, { payload, event, headers, id, time }: proto.Message): Message {

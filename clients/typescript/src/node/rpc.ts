@@ -1,19 +1,18 @@
 // Calls of gRPC on `node:http2`. grpc-js would need more CPU time for each message and for its start.
-import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
+import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { unescape } from 'node:querystring';
 import { WaxwingError } from '../errors.js';
-import { dial, type Dialed } from './dial.js';
+import { dial, LateLookup, NoConnection } from './dial.js';
 import { methods, type Calls } from './proto.js';
 import type * as proto from './proto.js';
 import { TIMEOUT_MAX, type Settings } from './settings.js';
 import { within } from './time.js';
 import { decoder, encode, type DeepPartial, type Method } from './wire.js';
 
+export const CLIENT = 'waxwing-client (Node.js)';
 /** Milliseconds that the end of a stream may take while bytes arrive. */
 export const FLUSH = 60_000;
-/** Milliseconds between idle checks, and the number of silent checks that end a connection. */
-const IDLE_CHECK = 2000;
-const SILENT_CHECKS_MAX = 5;
+const LATE_LOOKUP = 'the name lookup has not finished in time';
 const DEADLINE_EXCEEDED = 4;
 
 /** The end of a call without a result. */
@@ -30,10 +29,16 @@ export class StatusError extends Error {
 
 /** The connection to a node. It is opened again if the node or a proxy accepts no further calls. */
 export class Connection {
-  private latest?: Promise<Dialed>;
-  private opened?: Dialed;
+  private latest?: Promise<ClientHttp2Session>;
+  private opened?: ClientHttp2Session;
   private readonly closing = new AbortController();
-  private idleCheck?: NodeJS.Timeout;
+  private hasAddress = false;
+  /** The streams of the connection, and those before the oldest unanswered ping. */
+  private streams = 0;
+  private earlierStreams = 1;
+  /** The first stream has received bytes since the last ping. */
+  private hasAnswer = false;
+  private hasSessionBytes = false;
 
   constructor(
     readonly address: string,
@@ -41,8 +46,8 @@ export class Connection {
   ) {}
 
   async open(): Promise<void> {
-    if (this.opened?.http2.closed || this.opened?.http2.destroyed) this.latest = this.opened = undefined;
-    this.latest ??= dial(this.address, this.settings.tls?.(), this.closing.signal);
+    if (this.opened?.closed || this.opened?.destroyed) this.latest = this.opened = undefined;
+    this.latest ??= dial(this.address, this.settings.tls?.(), this.closing.signal, () => (this.hasAddress = true));
     try {
       this.opened = await this.latest;
     } catch (error) {
@@ -59,7 +64,10 @@ export class Connection {
     more: Record<string, string> = {},
   ): ClientHttp2Stream {
     const grpc = { ':method': 'POST', ':path': method.path, 'content-type': 'application/grpc', te: 'trailers' };
-    const stream = this.opened!.http2.request({ ...grpc, ...this.settings.headers(), ...more });
+    // Node.js would leave out the brackets of an IPv6 address.
+    const authority = new URL(`http://${this.address}`).hostname + this.address.replace(/.*:/, ':');
+    const own = { ':authority': authority, 'user-agent': CLIENT };
+    const stream = this.opened!.request({ ...grpc, ...own, ...this.settings.headers(), ...more });
     const decode = decoder(method);
     const last: IncomingHttpHeaders = {};
     let failure: Error | undefined;
@@ -70,9 +78,13 @@ export class Connection {
       end(error);
       stream.destroy();
     };
-    stream.on('response', (headers) => Object.assign(last, headers));
-    stream.on('trailers', (headers: IncomingHttpHeaders) => Object.assign(last, headers));
-    stream.on('data', (chunk: Buffer) => {
+    // Deno can report data before the headers.
+    const early: Buffer[] = [];
+    const number = (this.streams += 1);
+    const take = (chunk: Buffer) => {
+      this.hasAnswer ||= number === 1;
+      this.hasSessionBytes ||= number <= this.earlierStreams;
+      if (last[':status'] === undefined) return void early.push(chunk);
       let answers: Answer[] = [];
       try {
         if (Number(last[':status']) === 200) answers = decode(chunk);
@@ -80,7 +92,13 @@ export class Connection {
         finish(error as Error);
       }
       for (const answer of answers) receive(answer);
+    };
+    stream.on('response', (headers) => {
+      Object.assign(last, headers);
+      early.splice(0).forEach(take);
     });
+    stream.on('trailers', (headers: IncomingHttpHeaders) => Object.assign(last, headers));
+    stream.on('data', take);
     stream.on('error', (error: Error) => (failure = error));
     // The trailers or the cause of a failure may follow in this turn of the loop.
     stream.on('end', () => setImmediate(() => finish(errorOf(last, failure))));
@@ -95,7 +113,7 @@ export class Connection {
   ): Promise<Calls[Name][1]> {
     const limit = Math.min(milliseconds, TIMEOUT_MAX * 1000);
     const deadline = performance.now() + limit;
-    await within(limit / 1000, this.open(), late);
+    await within(limit / 1000, this.open(), () => (this.hasAddress ? late() : late(LATE_LOOKUP)));
     const left = Math.max(1, Math.ceil(deadline - performance.now()));
     const timeout = left < 1e8 ? `${left}m` : `${Math.ceil(left / 1000)}S`;
     return new Promise((resolve, reject) => {
@@ -113,29 +131,43 @@ export class Connection {
     });
   }
 
-  /** Pings the node, and calls `end` when no byte arrives. The answer to a ping can wait behind messages. */
-  onSilence(end: () => void): void {
-    const { http2, socket } = this.opened!;
-    let [bytes, silentChecks, checksSincePing, isAnswered] = [0, 0, 0, true];
-    const check = () => {
-      [bytes, silentChecks] = [socket.bytesRead, socket.bytesRead === bytes ? silentChecks + 1 : 0];
-      checksSincePing += 1;
-      if (silentChecks === SILENT_CHECKS_MAX) end();
-      else if (isAnswered && checksSincePing >= 2 && !http2.destroyed) {
-        [checksSincePing, isAnswered] = [0, false];
-        http2.ping(() => (isAnswered = true));
-      }
-    };
-    this.idleCheck = setInterval(check, IDLE_CHECK).unref();
+  /** The error for a try that has not reached a node in time. */
+  lateStep(): Error {
+    if (this.opened) return new WaxwingError('timeout', 'the connection is open, but no node has answered in time');
+    return this.hasAddress ? new NoConnection('no connection in time') : new LateLookup(LATE_LOOKUP);
+  }
+
+  /**
+   * Whether bytes of the first stream, the session's, have arrived since the last call. Its ping can
+   * wait behind the answers to earlier calls, so they count too. A proxy may send later calls to
+   * another node.
+   */
+  takeSessionBytes(): boolean {
+    const { hasSessionBytes } = this;
+    this.hasSessionBytes = false;
+    return hasSessionBytes;
+  }
+
+  notePing(): void {
+    if (this.hasAnswer) this.earlierStreams = this.streams;
+    this.hasAnswer = false;
+  }
+
+  /** A proxy sends what it has buffered together with the answer to this ping. */
+  flushProxy(): void {
+    if (!this.opened!.destroyed) this.opened!.ping(() => {});
+  }
+
+  onGoAway(listener: () => void): void {
+    this.opened!.once('goaway', listener);
   }
 
   close(): void {
-    clearInterval(this.idleCheck);
     this.closing.abort();
   }
 }
 
-export const late = () => new WaxwingError('timeout', 'no answer in time');
+export const late = (text = 'no answer in time') => new WaxwingError('timeout', text);
 const broken = (cause?: Error) => new StatusError(`the connection broke${cause ? `: ${cause.message}` : ''}`);
 
 /** The error in the headers and trailers of a call that has ended. */

@@ -1,22 +1,19 @@
 import { WaxwingError } from '../errors.js';
 import { invitesRepeat, ONCE_SECONDS } from '../once.js';
-import { Attachment, tooLate, Unsent } from './attachment.js';
+import { tooLate, Unsent, type Attachment } from './attachment.js';
 import { explain } from './diagnose.js';
-import { NoConnection } from './dial.js';
 import { Duplicates } from './duplicates.js';
 import { Interest, type Kind } from './interest.js';
 import { Losses } from './losses.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
-import { callError, FLUSH, type Connection } from './rpc.js';
+import { isHelloLate, Round } from './round.js';
+import { CLIENT, FLUSH, type Connection } from './rpc.js';
+import { addTo } from './router.js';
 import type { Settings } from './settings.js';
 import { Backoff, toDuration, waitAtMost } from './time.js';
 
-export const CLIENT = 'waxwing-client (Node.js)';
 /** Time limits in milliseconds. */
-const FIRST_ROUND = 4000;
-export const CONNECT = 2000;
-export const HELLO = 5000;
 const FENCE = 1500; // for the old node's answers, before the client greets the new one
 const SENDING_FENCE = 30_000; // the same if messages are on their way; a drain's default grace
 const OVERLAP = 9000; // the old attachment continues to receive for 10 s
@@ -53,7 +50,9 @@ export class Session {
   private token: Buffer = Buffer.alloc(0);
   private epoch = 0;
   private endpoints: string[] = [];
-  private failures = new Map<string, WaxwingError | undefined>();
+  private round?: Round;
+  /** A proxy has closed a connection. Proxies limit the calls of a connection, so reads then use a separate one. */
+  private hasProxy = false;
   private attaching?: Promise<unknown>;
   private readonly open = new Set<Attachment>();
   private readonly closing = new AbortController();
@@ -67,8 +66,8 @@ export class Session {
 
   /** Connects for the first time. */
   async connect(): Promise<void> {
-    const first = await this.tryAll(undefined, performance.now() + FIRST_ROUND);
-    if (!first) throw await explain(this.failures, this.settings);
+    const first = await this.tryAll(undefined);
+    if (!first) throw await explain(this.round!.failures, this.settings);
     void this.run(first);
   }
 
@@ -89,7 +88,7 @@ export class Session {
 
   /** Returns the connection of the session if it leads to this address. */
   connection(address: string): Connection | undefined {
-    return this.current?.address === address ? this.current.connection : undefined;
+    return this.current?.address === address && !this.hasProxy ? this.current.connection : undefined;
   }
 
   /**
@@ -209,7 +208,7 @@ export class Session {
     let attachment: Attachment | undefined;
     let isReported = false;
     const report = async () => {
-      const { message } = await explain(this.failures, this.settings);
+      const { message } = await explain(this.round!.failures, this.settings);
       if (attachment || this.isClosed) return;
       isReported = true;
       this.settings.warn(`no connection for ${SILENCE / 1000} s; the client continues to try: ${message}`);
@@ -226,7 +225,7 @@ export class Session {
   }
 
   /** Attaches to the first node that accepts the client. `old` receives events meanwhile. */
-  private async tryAll(old: Attachment | undefined, end = Infinity): Promise<Attachment | undefined> {
+  private async tryAll(old: Attachment | undefined): Promise<Attachment | undefined> {
     // Random, so that the clients of a failed node spread over the others. The address of `old` is
     // the last one. Behind a load balancer, it leads to the other nodes too.
     const reported = this.endpoints
@@ -234,66 +233,54 @@ export class Session {
       .sort((a, b) => a.order - b.order);
     const known = new Set([...reported.map(({ address }) => address), ...this.settings.addresses]);
     if (old && known.delete(old.address)) known.add(old.address);
-    this.failures = new Map();
-    for (const address of known) {
-      if (this.isClosed) break;
-      const [connect, hello] =
-        end === Infinity
-          ? [CONNECT, HELLO]
-          : [Math.min(CONNECT, FIRST_ROUND / known.size), Math.max(0, end - performance.now())];
-      const attempt = this.attach(address, old, connect, hello);
-      this.attaching = attempt.catch(() => {});
+    this.round = new Round([...known], this.settings);
+    const attaching = this.attach(this.round, old);
+    this.attaching = attaching;
+    return attaching;
+  }
+
+  private async attach(round: Round, old: Attachment | undefined): Promise<Attachment | undefined> {
+    let restoring: { restored: Promise<void> } | undefined;
+    const useOld = () => {
+      if (old && !old.hasEnded) this.use(old);
+    };
+    const next = await round.run(this.closing.signal, async (next) => {
       try {
-        return await attempt;
+        restoring = await this.greet(next, old);
       } catch (error) {
-        this.failures.set(address, error instanceof NoConnection ? undefined : callError(error));
+        if (!isHelloLate(error)) useOld();
+        throw error;
       }
-    }
+    });
+    if (!next) return void useOld();
+    if (old && !old.hasEnded) await waitAtMost(Promise.race([restoring?.restored, next.full]), OVERLAP / 1000);
+    if (!next.hasEnded) return next;
+    round.failures.set(next.address, next.error ?? new WaxwingError('no_node', 'the node has ended the stream'));
+    if (this.current === next) this.use(undefined);
     return undefined;
   }
 
-  private async attach(
-    address: string,
-    old: Attachment | undefined,
-    connect: number,
-    hello: number,
-  ): Promise<Attachment> {
-    const next = new Attachment(address, this.settings);
+  /** Opens or resumes the session, and begins to restore it. */
+  private async greet(next: Attachment, old: Attachment | undefined): Promise<{ restored: Promise<void> }> {
     next.losses = this.losses;
     this.open.add(next);
     void next.end.then(() => this.open.delete(next));
-    let isWelcome = false;
-    try {
-      await next.connect(connect);
-      if (this.isClosed) throw new WaxwingError('closed', 'the client is closed');
-      if (old && !old.hasEnded) {
-        // The old node may refuse requests after the new welcome, so its answers come first.
-        this.use(undefined);
-        void old.ping();
-        await waitAtMost(old.allAnswered(), (old.isSending ? SENDING_FENCE : FENCE) / 1000);
-      }
-      const overlap = old !== undefined && !old.hasEnded;
-      const linger = this.settings.linger === undefined ? null : toDuration(this.settings.linger);
-      next.isComplete = overlap || this.token.length === 0;
-      const welcome = await next.hello(
-        { resumeToken: this.token, client: CLIENT, epoch: this.epoch, overlap, linger },
-        hello,
-      );
-      isWelcome = true;
-      this.newest = next;
-      old?.supersede();
-      [this.token, this.epoch, this.endpoints] = [welcome.resumeToken, welcome.epoch, welcome.endpoints];
-      const restored = this.restore(next, welcome.resumed);
-      this.use(next);
-      if (overlap) await waitAtMost(Promise.race([restored, next.full]), OVERLAP / 1000);
-      if (next.hasEnded) throw next.error ?? new WaxwingError('no_node', 'the node has ended the stream');
-      return next;
-    } catch (error) {
-      next.close();
-      if (this.current === next) this.use(undefined);
-      if (!isWelcome && old && !old.hasEnded) this.use(old);
-      throw error;
+    if (old && !old.hasEnded && this.current === old) {
+      // The old node may refuse requests after the new welcome, so its answers come first.
+      this.use(undefined);
+      void old.ping();
+      await waitAtMost(old.allAnswered(), (old.isSending ? SENDING_FENCE : FENCE) / 1000);
     }
+    const overlap = old !== undefined && !old.hasEnded;
+    const linger = this.settings.linger === undefined ? null : toDuration(this.settings.linger);
+    next.isComplete = overlap || this.token.length === 0;
+    const welcome = await next.hello({ resumeToken: this.token, client: CLIENT, epoch: this.epoch, overlap, linger });
+    this.newest = next;
+    old?.supersede();
+    [this.token, this.epoch, this.endpoints] = [welcome.resumeToken, welcome.epoch, welcome.endpoints];
+    const restored = this.restore(next, welcome.resumed);
+    this.use(next);
+    return { restored };
   }
 
   private async restore(next: Attachment, isResumed: boolean): Promise<void> {
@@ -316,6 +303,7 @@ export class Session {
       if (!event.goAway) this.receive(attachment, event);
       else if (!moving && !this.isClosed) {
         if (event.goAway.endpoints.length > 0) this.endpoints = event.goAway.endpoints;
+        this.hasProxy ||= attachment.isClosedByProxy;
         moving = this.move(attachment);
       }
     });
@@ -375,7 +363,7 @@ export class Session {
     for (const { topic, recovered, reason } of accepted) {
       // Without history, the node gives no reason.
       const why = reason || 'reconnected';
-      if (!recovered) missed.set(why, [...(missed.get(why) ?? []), topic]);
+      if (!recovered) addTo(missed, why, topic);
     }
     missed.forEach((names, why) => this.listener.gap(names, why));
   }

@@ -24,7 +24,7 @@ export interface ConnectOptions extends AppOptions {
   namespace?: string;
   /** Seconds that presences remain after the connection broke. Default: the setting of the node. */
   linger?: number;
-  /** Seconds that a call may take, including new connections. Default: 20. */
+  /** Seconds that a call may take, including new connections, and each try to reach a node. Default: 20. */
   timeout?: number;
   /** Receives problems that no call reports, such as a long interruption. Default: `console.warn`. */
   onWarning?: (text: string) => void;

@@ -1,8 +1,9 @@
 // Opens the streams of members and requests. Each has a session of its own that is never resumed.
 import { WaxwingError } from '../errors.js';
-import { Attachment, Unsent } from './attachment.js';
-import { callError } from './rpc.js';
-import { CLIENT, CONNECT, HELLO, type Session } from './session.js';
+import { Unsent, type Attachment } from './attachment.js';
+import { Round } from './round.js';
+import { callError, CLIENT } from './rpc.js';
+import type { Session } from './session.js';
 import type { Settings } from './settings.js';
 import { toDuration } from './time.js';
 
@@ -35,24 +36,17 @@ export class Streams {
     private readonly session: Session,
   ) {}
 
-  /** Tries each node once, and that of `old` last. Behind a load balancer, it leads to the others. */
+  /** Tries all nodes, and that of `old` last. Behind a load balancer, it leads to the others. */
   async open(signal: AbortSignal, old?: Attachment): Promise<Attachment> {
     const addresses = new Set(this.session.addresses());
     if (old && addresses.delete(old.address)) addresses.add(old.address);
-    let failure: WaxwingError | undefined;
-    for (const address of addresses) {
-      if (signal.aborted) break;
-      const stream = new Attachment(address, this.settings);
-      try {
-        await stream.connect(CONNECT);
-        const overlap = old?.hasEnded === false; // a draining node then refuses the hello
-        await stream.hello({ client: CLIENT, linger: toDuration(0), overlap }, HELLO);
-        if (!signal.aborted) return stream;
-      } catch (error) {
-        if (!failure || isTemporary(failure)) failure = callError(error);
-      }
-      stream.close();
-    }
-    throw failure && !signal.aborted ? failure : new WaxwingError('closed', 'the client is closed');
+    const round = new Round([...addresses], this.settings);
+    const overlap = () => old?.hasEnded === false; // a draining node then refuses the hello
+    const stream = await round.run(signal, (it) => it.hello({ client: CLIENT, linger: toDuration(0), overlap: overlap() }));
+    if (stream && !signal.aborted) return stream;
+    stream?.close();
+    if (signal.aborted) throw new WaxwingError('closed', 'the client is closed');
+    const failures = [...round.failures.values()].map(callError);
+    throw failures.find((it) => !isTemporary(it)) ?? failures.at(-1)!;
   }
 }

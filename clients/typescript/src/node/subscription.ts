@@ -1,6 +1,5 @@
 import type { WaxwingError } from '../errors.js';
 import type { Gap, Message } from '../model.js';
-import { matches } from '../glob.js';
 import { endable, onAbort } from './ending.js';
 import { positionBefore, Positions } from './positions.js';
 import { EventQueue, type Overflow } from './queue.js';
@@ -99,22 +98,13 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
   }
 
   /** @internal Takes a loss of messages. Without topics, it concerns all of them. */
-  lose(lost: readonly string[], reason: string, missing?: number): void {
-    const topics = lost.filter((topic) => this.receives(topic));
-    if (lost.length > 0 && topics.length === 0) return;
+  lose(topics: string[], reason: string, missing?: number): void {
     this.queue.push({ type: 'gap', topics, reason, ...(missing === undefined ? {} : { missing }) });
   }
 
   /** @internal Takes the position of a topic. Events that wait for the reader come before it. */
   mark(topic: string, position: string): void {
     if (!this.isBehind && this.queue.isEmpty) this.positions.set(topic, position);
-  }
-
-  private receives(name: string): boolean {
-    return (
-      this.topics.includes(name) ||
-      this.patterns.some((pattern) => pattern === name || matches(pattern, name))
-    );
   }
 
   private unlessCancelled<Result>(promise: Promise<Result>): Promise<Result | undefined> {

@@ -47,6 +47,7 @@ export function decoder<Answer>({ read }: Pick<Method<unknown, Answer>, 'read'>)
         length -= at;
         return answers;
       }
+      if (bytes[at] !== 0) throw new Error('the answer is compressed; turn that off in the proxy');
       reader.pos = at + PREFIX;
       answers.push(read(reader, at + needed));
     }

@@ -1,8 +1,8 @@
 // Tests the encoding and the calls of gRPC, with the library's own encoder and a server that plays a node.
 import assert from 'node:assert/strict';
 import dns from 'node:dns/promises';
-import { once } from 'node:events';
-import { createServer } from 'node:http2';
+import { EventEmitter, once } from 'node:events';
+import { constants, createServer } from 'node:http2';
 import { syncBuiltinESMExports } from 'node:module';
 import { createServer as createTcpServer } from 'node:net';
 import { test } from 'node:test';
@@ -11,6 +11,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { Attachment } from '../../dist/esm/node/attachment.js';
 import { Nodes } from '../../dist/esm/node/nodes.js';
 import { methods } from '../../dist/esm/node/proto.js';
+import { Router } from '../../dist/esm/node/router.js';
 import { callError, Connection } from '../../dist/esm/node/rpc.js';
 import { readSettings } from '../../dist/esm/node/settings.js';
 import { decoder, encode } from '../../dist/esm/node/wire.js';
@@ -86,6 +87,7 @@ for (const [name, handle, code, message] of [
   ['answer without trailers', (it) => answer(it, EMPTY), 'no_node', /broke/],
   ['half of an answer', (it) => answer(it, EMPTY.subarray(1), OK), 'no_node', /broke/],
   ['answer that is no gRPC', (it) => answer(it, '<html>', OK), 'no_node', /no message of gRPC/],
+  ['compressed answer', (it) => answer(it, Buffer.from([1, 0, 0, 0, 0]), OK), 'no_node', /compressed/],
   ['reset', (it) => it.close(2), 'no_node', /broke/],
   ['lost connection', (it) => it.session.destroy(), 'no_node', /broke/],
 ]) {
@@ -105,6 +107,34 @@ test('call tries the next node after a timeout', async (t) => {
   const nodes = new Nodes(settings, { addresses: () => addresses, connection() {} });
   t.after(() => nodes.close());
   assert.deepEqual((await within(10, nodes.call('list', {}, 2000))).entries, []);
+});
+
+test('read is repeated after a refused stream', async (t) => {
+  let calls = 0;
+  const port = await serve(t, (it) => ((calls += 1) < 3 ? it.close(constants.NGHTTP2_REFUSED_STREAM) : answer(it, EMPTY, OK)));
+  const session = { addresses: () => [`127.0.0.1:${port}`], connection() {}, newBackoff: () => ({ pause: turn }) };
+  const nodes = new Nodes({ ...settings, timeout: 60 }, session);
+  t.after(() => nodes.close());
+  assert.deepEqual((await within(10, nodes.repeat('list', {}))).entries, []);
+});
+
+test('data before the headers is kept', async () => {
+  const [stream, received] = [new EventEmitter(), []];
+  const opened = Object.assign(new Connection('127.0.0.1:1', settings), { opened: { request: () => stream } });
+  opened.stream(methods.open, (frame) => received.push(frame), assert.fail);
+  stream.emit('data', EMPTY);
+  stream.emit('response', { ':status': 200 });
+  assert.deepEqual(received, [{ events: [] }]);
+});
+
+test('gap visits only the subscriptions of its names', () => {
+  const [router, visits] = [new Router(), []];
+  const names = { one: [['a', 'b'], []], other: [['c'], []], both: [['a'], ['a*']], pattern: [[], ['[x]']] };
+  for (const [name, [topics, patterns]] of Object.entries(names)) {
+    router.add({ topics, patterns, lose: (lost) => visits.push([name, ...lost]) });
+  }
+  router.gap(['a', 'b', 'ab', '[x]'], 'reconnected');
+  assert.deepEqual(visits, [['one', 'a', 'b'], ['both', 'a', 'ab'], ['pattern', '[x]']]);
 });
 
 test('calls have 20 s by default', () => {
