@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import gc
 import socket
 import ssl
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -14,14 +17,15 @@ from scenario import new_topic, scenario, within
 
 from waxwing_client import NoNodeError, WaxwingError, connect
 from waxwing_client.http import Http
+from waxwing_client.session.diagnosis import explain
 from waxwing_client.session.settings import check_address, read_settings
 from waxwing_client.testing import Cluster
 
 
 async def refusal(*nodes: str, **options: object) -> NoNodeError:
-    """Return the error of a connection, which must come within 5 s."""
+    """Return the error of a connection, which must come well before the default timeout."""
     with pytest.raises(NoNodeError) as raised:
-        await within(5, connect(*nodes, **options))  # type: ignore[arg-type]
+        await within(10, connect(*nodes, **options))  # type: ignore[arg-type]
     return raised.value
 
 
@@ -35,13 +39,49 @@ def silent() -> Iterator[str]:
 @scenario
 async def test_dead_and_silent_addresses_are_explained(silent: str) -> None:
     dead = [f"127.0.0.1:{free_port()}" for _ in range(2)]
-    error = str(await refusal(dead[0], silent, dead[1]))
+    error = str(await refusal(dead[0], silent, dead[1], timeout=1))
     assert f"{dead[0]}: connection refused" in error
     assert f"{silent}: no answer in time" in error
     assert f"{dead[1]}: connection refused" in error
     assert error.startswith("no Waxwing node answers:")
     assert "waxwing dev" in error
     assert "another program may use the port" in error
+
+
+@scenario
+async def test_connect_succeeds_after_a_blocked_loop(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The node ends the try meanwhile, and the client's timeout passes."""
+    monkeypatch.setenv("WAXWING_LIMITS_HANDSHAKE", "1s")
+    with Cluster(1) as impatient:
+        asyncio.get_running_loop().call_soon(time.sleep, 6)
+        async with connect(impatient.grpc[0], timeout=3) as client:
+            assert client.node
+
+
+@scenario
+async def test_healthy_port_is_not_blamed(cluster: Cluster) -> None:
+    failures = {cluster.grpc[0]: NoNodeError("the first reason", code="no_node")}
+    assert "the first reason" in str(await explain(failures, read_settings(cluster.grpc)))
+
+
+@scenario
+async def test_short_loops_leave_nothing_behind(
+    cluster: Cluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    loops = weakref.WeakSet[asyncio.AbstractEventLoop]()
+
+    async def view() -> None:
+        loops.add(asyncio.get_running_loop())
+        async with connect(cluster.grpc[0]) as client:
+            await client.publish("loops", "x")
+            await client.who("loops")
+
+    async with connect(cluster.grpc[0]):
+        for _ in range(50):
+            await asyncio.to_thread(asyncio.run, view())
+        gc.collect()
+        assert len(loops) <= 1
+    assert "Event loop is closed" not in caplog.text
 
 
 @scenario

@@ -20,7 +20,7 @@ from unittest.mock import patch
 from waxwing_client import connect
 
 # A client that waits for a missing answer does so for an hour.
-limits = dict.fromkeys(["START_MAX", "CONNECT_MAX", "BYE_MAX", "WARN_AFTER"], 3600)
+limits = dict.fromkeys(["BYE_MAX", "WARN_AFTER"], 3600)
 patch.multiple("waxwing_client.session.session", **limits).start()
 patch("waxwing_client.room._END_MAX", 3600).start()
 

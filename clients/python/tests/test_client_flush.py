@@ -71,6 +71,28 @@ def stream_of(client: Client) -> Attachment:
     return client._session._sender
 
 
+@scenario
+async def test_publishes_after_a_thaw_keep_their_order(cluster: Cluster) -> None:
+    async with (
+        behind_line(cluster) as (client, line),
+        connect(cluster.grpc[0]) as other,
+        other.subscribe("thaw") as events,
+    ):
+        line.is_frozen = True
+        stream_of(client)._liveness._checked -= 60
+        publishes = asyncio.gather(
+            *(
+                client.publish("thaw", f"{it}", confirm="none" if it % 2 else "node")
+                for it in range(4)
+            )
+        )
+        await until(lambda: b"_waxwing_ping" in line.swallowed, "a ping")
+        line.cut()
+        await publishes
+        received = [await anext(events) for _ in range(4)]
+        assert [it.text for it in received if isinstance(it, Message)] == ["0", "1", "2", "3"]
+
+
 @pytest.mark.parametrize("running", [0, 2])
 @scenario
 async def test_loss_fails_running_flushes_or_the_next(
@@ -123,7 +145,7 @@ async def test_flush_waits_for_publish_without_connection(cluster: Cluster) -> N
 async def test_quiet_client_confirms_its_last_publish(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(attachment, "_IDLE_CHECK", 600)
+    monkeypatch.setattr(attachment, "CHECK", 600)
     async with connect(cluster.grpc[0]) as client:
         await client.publish("t", "", confirm="none")
         await until(lambda: not stream_of(client).unconfirmed, "a confirmation")

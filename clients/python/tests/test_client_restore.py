@@ -26,7 +26,6 @@ ADDRESS = "127.0.0.1:1"
 def no_network(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("waxwing_client.session.attachment.open_channel", Mock(return_value=None))
     monkeypatch.setattr("waxwing_client.session.session.OVERLAP_MAX", None)
-    monkeypatch.setattr(Attachment, "connect", AsyncMock())
     monkeypatch.setattr(Attachment, "leave", AsyncMock())
     monkeypatch.setattr(Attachment, "hello", AsyncMock(return_value=pb.Welcome(resumed=True)))
     monkeypatch.setattr(Session, "_fence", AsyncMock())
@@ -47,9 +46,14 @@ def report(stream: Attachment, key: str, *, snapshot: bool = False) -> None:
     stream._on_event(pb.Event(presence=event))
 
 
+async def attach(session: Session, old: Attachment | None) -> Attachment:
+    await session._greet(new := session._new_attachment(ADDRESS), old)
+    return new
+
+
 async def join() -> tuple[Session, Attachment, Mock]:
     session, watcher = Session(Settings((ADDRESS,))), Mock()
-    stream = await session._attach(ADDRESS, None)
+    stream = await attach(session, None)
     stream.deliver()
     await asyncio.gather(session.presences.track(Name("t", "ann", ""), b"", 1), answer(stream))
     watching = asyncio.create_task(session.presences.watch("t", watcher, None))
@@ -62,7 +66,7 @@ async def join() -> tuple[Session, Attachment, Mock]:
 @scenario
 async def test_held_snapshot_undoes_no_join() -> None:
     session, old, watcher = await join()
-    new = await session._attach(ADDRESS, old)
+    new = await attach(session, old)
     report(new, "ann", snapshot=True)
     report(old, "bob")
     report(new, "bob")
@@ -73,7 +77,7 @@ async def test_held_snapshot_undoes_no_join() -> None:
 @scenario
 async def test_move_waits_only_for_restoring_requests() -> None:
     session, old, _ = await join()
-    new = await session._attach(ADDRESS, old)
+    new = await attach(session, old)
     move = asyncio.create_task(session._take_over(old, new))
     while new._queue:
         for _turn in range(10):
@@ -94,14 +98,14 @@ async def test_session_repeats_last_untracks(monkeypatch: pytest.MonkeyPatch) ->
         await asyncio.gather(session.presences.track(Name("t", key, ""), b"", 1), answer(old))
         await asyncio.gather(session.presences.untrack(Name("t", key, ""), 0, 1), answer(old))
     await asyncio.gather(session.presences.track(Name("t", "back", ""), b"", 1), answer(old))
-    requests = await answer(await session._attach(ADDRESS, None))
+    requests = await answer(await attach(session, None))
     assert [it.untrack.key for it in requests if it.HasField("untrack")] == ["late", "last"]
 
 
 @scenario
 async def test_watch_follows_the_repeated_track() -> None:
     session, _, _ = await join()
-    new = await session._attach(ADDRESS, None)
+    new = await attach(session, None)
     another_room = asyncio.create_task(session.presences.watch("t", Mock(), None))
     await asyncio.sleep(0)
     requests = await answer(new, error=pb.Error(code="not_tracked")) + await answer(new)

@@ -65,7 +65,8 @@ def connect(
     - `app`, `key`, `key_file`, `ca`, `cert` and `cert_key` are as in `Http`. `tls=True` is enough
       if the authority is a public one.
     - `linger` is how many seconds the client's presences outlive a broken connection.
-    - `timeout` is how many seconds a call may take, including new connections.
+    - `timeout` is how many seconds a call may take, including new connections. It also limits
+      each try to reach a node.
     - `on_unconfirmed` receives the number of messages that may be lost when a connection ends:
       publishes with `confirm="none"`, and replies of services. The client also logs a warning.
     """

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import math
 import time
 from collections import deque
@@ -12,21 +11,23 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from google.protobuf.message import DecodeError
 from grpc import RpcError, aio
 
 from .. import _proto as pb
 from ..errors import NoNodeError, WaxwingError
-from .channel import connected, open_channel, refused, status_error
+from .channel import is_ready, open_channel, refused, status_error
 from .frame import DEFAULT_MAX, encode_frame, reported_max, too_large
+from .liveness import CHECK, FRAGMENTS_HEADER, Liveness
 from .resource import finish
 from .settings import Settings
 from .timeout import wait_for
 
-HANDSHAKE_MAX = 5.0
+_HANDSHAKE_SECONDS = 5
+#: How long gRPC may take to report the end of a call.
+_STATUS_MAX = 0.5
 #: How long the end of a stream may take while bytes arrive. A silent connection fails sooner.
 FLUSH_MAX = 60.0
-#: Seconds between idle checks. The client pings if no frame has arrived since the last one.
-_IDLE_CHECK = 2.0
 #: One request with a reply follows this many that request none, or the first after this time.
 _CONFIRM_EVERY, _CONFIRM_SECONDS = 256, 0.5
 #: Minimum seconds between two searches for requests that are past their deadline.
@@ -39,6 +40,10 @@ FRAME_MAX = 256 << 10
 _QUEUE_MAX = 1 << 20
 #: Bytes of events that are held back while the client moves.
 _HELD_MAX = 32 << 20
+
+#: Requests an empty frame, because a proxy may pass the headers of a response only with data.
+_EARLY_FRAME = "x-waxwing-early-frame", "1"
+_PING = pb.WatchRequest(topic="_waxwing_ping")
 
 Action = Callable[[], None]
 #: Receives a reply at once. The returned action runs after all earlier events.
@@ -87,7 +92,7 @@ class Attachment:
         #: The name of the node, after `hello`.
         self.node = ""
         self.ended = asyncio.Event()
-        #: The client needs another attachment: the node drains, or the stream has ended.
+        #: The client needs another attachment after a drain, a GOAWAY or the stream's end.
         self.must_leave = asyncio.Event()
         #: Too many events are held back.
         self.is_full = asyncio.Event()
@@ -102,6 +107,9 @@ class Attachment:
         self._channel: aio.Channel | None = open_channel(address, settings.tls)
         self._frame_max = DEFAULT_MAX
         self._loop = asyncio.get_running_loop()
+        #: None if a node has started its response, and otherwise why none has.
+        self.reached: asyncio.Future[WaxwingError | None] = self._loop.create_future()
+        self._call: Any = None
         self._welcome: asyncio.Future[pb.Welcome] = self._loop.create_future()
         self._tasks: list[asyncio.Task[None]] = []
         self._ids = 0
@@ -114,7 +122,9 @@ class Attachment:
         self._is_settled = asyncio.Event()
         #: The held snapshots of a successor would undo the presence events of this stream.
         self._has_successor = False
-        self._is_quiet = False
+        self._liveness, self._has_fragments = Liveness(), False
+        self._must_ping = False
+        self._check_timer: asyncio.TimerHandle | None = None
         self._pending: dict[int, _Pending] = {}
         #: One timer serves all deadlines. It ends at `_next_expiry`.
         self._expiry_timer: asyncio.TimerHandle | None = None
@@ -128,33 +138,39 @@ class Attachment:
         self._held_bytes = 0
         self._delivers = asyncio.Event()
 
-    async def connect(self, seconds: float) -> None:
+    def connect(self) -> None:
+        """Open the stream, and set `reached`. A running node starts its response before a hello."""
         assert self._channel, "the attachment is not closed"
-        await connected(self._channel, seconds)
+        metadata = (*self._settings.metadata, (FRAGMENTS_HEADER, "1"), _EARLY_FRAME)
+        self._call = self._channel.stream_stream("/waxwing.v1.Session/Open")(metadata=metadata)
+        self._tasks = [asyncio.create_task(self._read(self._call))]
+
+    def late_step(self) -> WaxwingError:
+        """Return the error of a try that has not reached a node in time."""
+        if is_ready(self._channel):
+            text = "the connection is open, but no node has answered in time"
+            return NoNodeError(text, code="no_node")
+        return NoNodeError("no connection in time", code="no_node")
 
     async def hello(self, hello: pb.Hello) -> pb.Welcome:
-        """Open the stream. Raise WaxwingError if the node refuses the session."""
-        assert self._channel, "the attachment is not closed"
-        call: Any = self._channel.stream_stream(
-            "/waxwing.v1.Session/Open", None, pb.ServerFrame.FromString
-        )(metadata=self._settings.metadata)
+        """Raise WaxwingError if the node refuses the session."""
         refusal = self.ask(hello=hello)
-        self._tasks = [
-            asyncio.create_task(self._read(call)),
-            asyncio.create_task(self._write(call)),
-            asyncio.create_task(self._keep_alive()),
-        ]
-        await asyncio.wait(
-            (self._welcome, refusal), timeout=HANDSHAKE_MAX, return_when=asyncio.FIRST_COMPLETED
-        )
+        if not self.ended.is_set():
+            self._tasks.append(asyncio.create_task(self._write(self._call)))
+        for _ in range(_HANDSHAKE_SECONDS):  # A blocked event loop then counts as one second.
+            answers = self._welcome, refusal
+            done, _ = await asyncio.wait(answers, timeout=1, return_when=asyncio.FIRST_COMPLETED)
+            if done:
+                break
         if self._welcome.done():
             welcome = self._welcome.result()
             self.node = welcome.node
-            self._frame_max = reported_max(await call.initial_metadata())
             return welcome
         if refusal.done() and not refusal.exception():
             raise refused(refusal.result().error)
-        raise self.failure or NoNodeError("no answer in time", code="no_node")
+        if self.ended.is_set() and self.failure:
+            raise self.failure
+        raise NoNodeError("no welcome in time", code="no_node")
 
     def ask(
         self, handler: Handler | None = None, deadline: float = math.inf, **kind: Any
@@ -213,7 +229,7 @@ class Attachment:
     def ping(self) -> asyncio.Future[pb.Reply]:
         """Send a request without an effect. Its answer shows that the node has the earlier ones."""
         self._stop_confirm_timer()
-        return self.ask(unwatch=pb.WatchRequest(topic="_waxwing_ping"))
+        return self.ask(unwatch=_PING)
 
     async def confirm(self) -> None:
         """Wait until each earlier message is confirmed, handed over or given up."""
@@ -263,6 +279,11 @@ class Attachment:
 
     @property
     def has_space(self) -> bool:
+        """After a thaw, publishes wait for a ping. They keep their order on the next stream."""
+        if self._liveness.take_thaw() and not self.ended.is_set():
+            self._must_ping = True
+            self._has_space.clear()
+            self._has_requests.set()
         return self._has_space.is_set()
 
     async def wait_for_space(self, seconds: float) -> None:
@@ -327,13 +348,18 @@ class Attachment:
         await finish(self._close())
 
     async def _close(self) -> None:
+        if self._tasks:
+            # A cancelled read or write would end after its event loop, and gRPC would log that.
+            self._call.cancel()
+            self._finish()
+            await asyncio.wait(self._tasks, timeout=_STATUS_MAX)
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         if self._channel:
             await self._channel.close()
         # Without objects of gRPC, the process can fork.
-        self._channel, self._tasks = None, []
+        self._channel, self._call, self._tasks = None, None, []
         self._finish()
 
     def _enqueue(self, id: int, data: bytes) -> pb.Error | None:
@@ -350,22 +376,34 @@ class Attachment:
             self._count_message()
         return None
 
-    async def _keep_alive(self) -> None:
-        """Ping before gRPC or the node does, whose pings could wait behind messages."""
-        for checks in itertools.count(1):
-            if self.ended.is_set() or self._is_last:
-                return
-            if self._is_quiet or checks % 3 == 0:
-                self.ping()
-            self._is_quiet = True
-            await asyncio.sleep(_IDLE_CHECK)
+    def _check_later(self, follows_proxy: bool) -> None:
+        if not self.ended.is_set():
+            self._check_timer = self._loop.call_later(CHECK, self._check, follows_proxy)
+
+    def _check(self, follows_proxy: bool) -> None:
+        self._liveness.check(is_read=self._held is None or self._held_bytes <= 2 * _HELD_MAX)
+        # A node without fragments may be sending a large frame. gRPC's own pings watch that node.
+        if self._has_fragments and self._liveness.is_silent:
+            self.failure = NoNodeError("the node is silent", code="no_node")
+            self._call.cancel()
+            return self._finish()
+        if follows_proxy and not is_ready(self._channel):  # This is how gRPC shows a GOAWAY.
+            self.must_leave.set()
+        if self._liveness.needs_ping and not self._is_last:
+            self.ping()
+        self._check_later(follows_proxy)
 
     async def _write(self, call: Any) -> None:
         """Send the queued requests. The reader learns why this fails."""
         try:
             while True:
-                while self._queue and not self.ended.is_set():
-                    await call.write(self._next_frame())
+                while (self._queue or self._must_ping) and not self.ended.is_set():
+                    if (self._must_ping or self._liveness.take_thaw()) and self._welcome.done():
+                        await self._ping_first(call)
+                    else:
+                        await call.write(self._next_frame())
+                if self.ended.is_set():
+                    return
                 if self._is_last:
                     # Without this, haproxy reports an error when the node ends the stream.
                     await call.done_writing()
@@ -374,6 +412,18 @@ class Attachment:
                 await self._has_requests.wait()
         except (RpcError, asyncio.InvalidStateError):
             pass
+
+    async def _ping_first(self, call: Any) -> None:
+        """The queue waits for the answer, so another attachment can take it if the stream ends."""
+        self._ids += 1
+        self._must_ping = False
+        self._has_space.clear()
+        answer: asyncio.Future[pb.Reply] = self._loop.create_future()
+        self._pending[self._ids] = _Pending(answer, None, False, 0, math.inf)
+        await call.write(encode_frame(self._ids, {"unwatch": _PING}))
+        await asyncio.wait([answer])
+        if self._queued <= _QUEUE_MAX // 2 and not self._must_ping:
+            self._has_space.set()
 
     def _next_frame(self) -> bytes:
         """Take requests from the queue. Encoded frames can be joined, because they are lists."""
@@ -391,8 +441,11 @@ class Attachment:
     async def _read(self, call: Any) -> None:
         self.failure = NoNodeError("the connection was closed", code="no_node")
         try:
-            while (frame := await call.read()) is not aio.EOF:
-                self._is_quiet = False
+            self._on_headers(await call.initial_metadata())
+            while (message := await call.read()) is not aio.EOF:
+                if not (data := self._liveness.receive(message)):
+                    continue
+                frame = pb.ServerFrame.FromString(data)
                 if self._held is not None:
                     await self._hold(frame)
                 for event in frame.events[:]:
@@ -402,8 +455,23 @@ class Attachment:
                 self._confirmed = self._one_way
         except aio.AioRpcError as error:
             self.failure = status_error(error)
+        except DecodeError:
+            self.failure = NoNodeError("the answer is invalid; check the proxy", code="no_node")
         finally:
             self._finish()
+
+    def _on_headers(self, headers: aio.Metadata) -> None:
+        self._frame_max = reported_max(headers)
+        self._has_fragments = any(name == FRAGMENTS_HEADER for name, _ in headers)
+        # A failed call has no headers, like the response of an old node.
+        if any(name.startswith("waxwing-") for name, _ in headers):
+            self._set_reached(None)
+        else:
+            self._loop.call_later(_STATUS_MAX, self._set_reached, None)
+
+    def _set_reached(self, error: WaxwingError | None) -> None:
+        if not self.reached.done():
+            self.reached.set_result(error)
 
     async def _hold(self, frame: pb.ServerFrame) -> None:
         """Count the bytes that are held back. Stop reading if they are too many."""
@@ -421,6 +489,8 @@ class Attachment:
             self._pending.clear()  # It answers the hello, which is the first request.
             if not self._welcome.done():
                 self._welcome.set_result(event.welcome)
+                # A proxy that allows one call for each connection would cause endless moves.
+                self._check_later(follows_proxy=is_ready(self._channel))
         elif kind == "go_away":
             self.endpoints = list(event.go_away.endpoints)
             self.must_leave.set()
@@ -460,10 +530,14 @@ class Attachment:
         if self.ended.is_set():
             return
         self.ended.set()
+        self._set_reached(self.failure or NoNodeError("the stream has ended", code="no_node"))
         self._stop_confirm_timer()
         self._set_expiry(math.inf)
         self.must_leave.set()
         self._has_space.set()
+        self._has_requests.set()
+        if self._check_timer:
+            self._check_timer.cancel()
         pending, self._pending = self._pending, {}
         for request in pending.values():
             _interrupt(request)

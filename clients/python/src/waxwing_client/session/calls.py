@@ -22,8 +22,9 @@ from .settings import Tls
 if TYPE_CHECKING:
     from .session import Session
 
+#: How long a connection may take while another address is left. The channel continues to try.
 _CONNECT_MAX = 2.0
-#: How long one node may take. It waits 8 s for the messages that other nodes keep.
+#: How long one node may take at first. It waits 8 s for the messages that other nodes keep.
 _ANSWER_MAX = 10.0
 #: Other nodes would return the same error.
 _FINAL = (
@@ -68,14 +69,17 @@ class Calls:
 
     async def _repeat(self, method: str, request: Message, answer: type[Answer]) -> Answer:
         """Call until a node answers, or the client's timeout is over."""
-        end = time.monotonic() + self._session.settings.timeout
+        end, limit = time.monotonic() + self._session.settings.timeout, _ANSWER_MAX
         while True:
+            began = time.monotonic()
             try:
-                left = max(0.1, end - time.monotonic())
-                return (await self.call(method, request, answer, min(_ANSWER_MAX, left)))[0]
+                left = max(0.1, end - began)
+                return (await self.call(method, request, answer, min(limit, left)))[0]
             except NoNodeError:
                 if time.monotonic() >= end:
                     raise
+                if time.monotonic() - began >= limit:  # The line may be slow.
+                    limit *= 4
             await asyncio.sleep(0.2)
 
     async def call(
@@ -93,11 +97,14 @@ class Calls:
         failures: dict[str, WaxwingError] = {}
         addresses = self._addresses()
         first = skipped % len(addresses)
-        for address in addresses[first:] + addresses[:first]:
+        addresses = addresses[first:] + addresses[:first]
+        for address in addresses:
+            limit = self._session.settings.timeout if address == addresses[-1] else 0
+            limits = min(seconds, max(limit, _CONNECT_MAX)), seconds
             if self._is_closed:
                 raise WaxwingError("the client is closed", code="closed")
             try:
-                return await self._call_node(address, method, request, answer, seconds)
+                return await self._call_node(address, method, request, answer, *limits)
             except aio.AioRpcError as error:
                 failure = status_error(error)
                 if error.code() in _FINAL or failure.code in _FINAL_CODES:
@@ -127,7 +134,13 @@ class Calls:
         return [address for address in dict.fromkeys(known) if address]
 
     async def _call_node(
-        self, address: str, method: str, request: Message, answer: type[Answer], seconds: float
+        self,
+        address: str,
+        method: str,
+        request: Message,
+        answer: type[Answer],
+        connect_seconds: float,
+        seconds: float,
     ) -> tuple[Answer, float]:
         settings = self._session.settings
         tls = settings.tls
@@ -139,7 +152,7 @@ class Calls:
         used = self._channels[address, tls]
         used.calls += 1
         try:
-            await connected(used.channel, min(seconds, _CONNECT_MAX))
+            await connected(used.channel, connect_seconds)
             call = used.channel.unary_unary(
                 f"/waxwing.v1.{method}", type(request).SerializeToString, answer.FromString
             )

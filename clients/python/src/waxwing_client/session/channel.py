@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+from contextlib import suppress
 
 import grpc
 from grpc import ChannelConnectivity, aio
@@ -10,7 +12,7 @@ from grpc import ChannelConnectivity, aio
 from .. import _proto as pb
 from .._app import NODE_NAME
 from ..errors import NoNodeError, WaxwingError
-from .fork import starting_grpc
+from .fork import poller_thread, starting_grpc
 from .settings import Tls
 from .timeout import wait_for
 
@@ -35,18 +37,34 @@ _OPTIONS = (
     ("grpc.max_receive_message_length", 64 << 20),
 )
 
-#: gRPC returns this text instead of a node's error if a request was on its way.
-HIDDEN = "Internal error from Core"
-
 
 @starting_grpc()
 def open_channel(address: str, tls: Tls | None) -> aio.Channel:
     """Return a channel that has not connected yet."""
+    _release_closed_loops()
     if tls is None:
         return aio.insecure_channel(address, options=_OPTIONS)
     credentials = grpc.ssl_channel_credentials(tls.ca, tls.cert_key, tls.cert)
     name = [("grpc.ssl_target_name_override", NODE_NAME)] if tls.is_pinned else []
     return aio.secure_channel(address, credentials, options=[*_OPTIONS, *name])
+
+
+def _release_closed_loops() -> None:
+    """gRPC keeps each event loop that has used it, until the last channel of any loop is closed.
+
+    It has no call to release one, so this finds the table of its poller.
+    """
+    with suppress(AttributeError):
+        poller = poller_thread()._target.__self__  # type: ignore[union-attr]
+        for table in (it for it in gc.get_referents(poller) if isinstance(it, dict)):
+            for loop in list(table):
+                if isinstance(loop, asyncio.AbstractEventLoop) and loop.is_closed():
+                    table.pop(loop, None)
+
+
+def is_ready(channel: aio.Channel | None) -> bool:
+    """Whether the channel has a connection that accepts further calls."""
+    return channel is not None and channel.get_state() is ChannelConnectivity.READY
 
 
 async def connected(channel: aio.Channel, seconds: float) -> None:

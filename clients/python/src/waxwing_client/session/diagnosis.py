@@ -15,11 +15,15 @@ from ..errors import NoNodeError, WaxwingError
 from .settings import Settings, Tls, split_address
 from .timeout import wait_for
 
-#: A node answers within milliseconds. The complete report must come within 5 s of the start.
+#: Systems wait 5 s for a dead name server. A node answers within milliseconds.
+_LOOKUP_MAX = 6.0
 _CONNECT_MAX = 0.3
 _PROBE_MAX = 0.5
+_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 
 _START = "start a node with `waxwing dev`, or check the address"
+_AGAIN = "try again, or add the addresses of other nodes"
+_NAME_SERVERS = "check the name servers of this host, or raise timeout"
 _PORT = "use the gRPC port, which is 7400 by default"
 #: For a port that accepts connections and does not answer.
 _SILENT = f"the node may hang, or another program may use the port; {_PORT}"
@@ -52,43 +56,67 @@ async def _explain_one(address: str, error: WaxwingError, settings: Settings) ->
         return str(error) if has_key else "the node requires a key", KEY_STEP
     if error.code != "no_node":
         return str(error), ""
-    place = split_address(address)
-    is_open = False
+    host, port = split_address(address)
+    late = "the name lookup has not finished in time", _NAME_SERVERS
     try:
-        _, writer = await wait_for(asyncio.open_connection(*place), _CONNECT_MAX)
-        writer.close()
-        is_open = True
-        probe = _probe_tls(*place, settings.tls) if settings.tls else _probe(*place)
-        return await wait_for(probe, _PROBE_MAX)
+        lookup = asyncio.get_running_loop().getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        ips = [str(it[4][0]) for it in await wait_for(lookup, min(settings.timeout, _LOOKUP_MAX))]
+        late = "no TCP connection in time", _START
+        ip = await wait_for(_open_ip(ips, port), _CONNECT_MAX)
+        late = "no answer in time, although the port accepts connections", _SILENT
+        probe = _probe_tls(host, ip, port, settings.tls) if settings.tls else _probe(ip, port)
+        return await wait_for(probe, _PROBE_MAX) or (str(error), _AGAIN)
     except asyncio.TimeoutError:
-        if is_open:
-            return "no answer in time, although the port accepts connections", _SILENT
-        return "no answer in time", _START
+        return late
     except ConnectionRefusedError:
         return "connection refused", _START
-    except socket.gaierror:
-        return f"the name {place[0]} is unknown", "check the address"
+    except socket.gaierror as reason:
+        if reason.errno == socket.EAI_AGAIN:
+            return "the name server does not answer", _NAME_SERVERS
+        return f"the name {host} is unknown", "check the address"
     except OSError as reason:
         return reason.strerror or str(reason), _START
 
 
-async def _probe(host: str, port: int) -> tuple[str, str]:
-    """Request an HTTP page. The first bytes of the answer show which protocol the port speaks."""
-    reader, writer = await asyncio.open_connection(host, port)
+async def _open_ip(ips: list[str], port: int) -> str:
+    """Return the first IP address that accepts a connection."""
     try:
-        writer.write(b"GET / HTTP/1.0\r\n\r\n")
-        answer = await reader.read(16)
+        _, writer = await asyncio.open_connection(ips[0], port)
+    except OSError:
+        if len(ips) == 1:
+            raise
+        return await _open_ip(ips[1:], port)
+    writer.close()
+    return ips[0]
+
+
+async def _first_bytes(ip: str, port: int, request: bytes) -> bytes:
+    reader, writer = await asyncio.open_connection(ip, port)
+    try:
+        writer.write(request)
+        return await reader.read(16)
     except ConnectionResetError:
-        answer = b""
+        return b""
     finally:
         writer.close()
+
+
+def _unless_http2(answer: bytes) -> tuple[str, str] | None:
+    """HTTP/2 begins with a short frame of the type SETTINGS."""
+    is_http2 = answer[:1] == b"\0" and answer[3:4] == b"\4"
+    return None if is_http2 else ("this port does not speak gRPC", _PORT)
+
+
+async def _probe(ip: str, port: int) -> tuple[str, str] | None:
+    """The first bytes of the answers show which protocol the port speaks. None: HTTP/2."""
+    answer = await _first_bytes(ip, port, b"GET / HTTP/1.0\r\n\r\n")
     if answer.startswith(b"HTTP/"):
         return "this is an HTTP port", _PORT
     if answer[:1] in (b"-", b"+", b"$"):
         return "this is a Redis port", _PORT
     if answer[:1] == b"\x15":  # a TLS alert
         return "the node requires TLS", 'pass ca="ca.pem", the certificate of its authority'
-    return "this port does not speak gRPC", _PORT
+    return _unless_http2(await _first_bytes(ip, port, _PREFACE))
 
 
 @lru_cache(maxsize=1)
@@ -98,17 +126,16 @@ def _context(ca: bytes | None) -> ssl.SSLContext:
     return context
 
 
-async def _probe_tls(host: str, port: int, tls: Tls) -> tuple[str, str]:
+async def _probe_tls(host: str, ip: str, port: int, tls: Tls) -> tuple[str, str] | None:
     """Make a TLS connection, because its errors contain the reason."""
     context = _context(tls.ca)
     name = NODE_NAME if tls.is_pinned else host
     try:
-        reader, writer = await asyncio.open_connection(
-            host, port, ssl=context, server_hostname=name
-        )
+        reader, writer = await asyncio.open_connection(ip, port, ssl=context, server_hostname=name)
         try:
             # The refusal of a client without a certificate comes after the handshake.
-            await reader.read(1)
+            writer.write(_PREFACE)
+            answer = await reader.read(16)
         finally:
             writer.close()
     except ssl.SSLCertVerificationError as error:
@@ -121,4 +148,4 @@ async def _probe_tls(host: str, port: int, tls: Tls) -> tuple[str, str]:
         return "the node does not speak TLS", "leave out tls= and ca=, or check the port"
     except ConnectionResetError:
         return "the node does not speak TLS", "leave out tls= and ca=, or check the port"
-    return "this port does not speak gRPC", _PORT
+    return _unless_http2(answer)

@@ -46,8 +46,12 @@ class _Process:
         self.has_inherited_grpc |= self.forks_with_grpc
 
 
+def poller_thread() -> threading.Thread | None:
+    return next((thread for thread in threading.enumerate() if _THREAD in thread.name), None)
+
+
 def _grpc_runs() -> bool:
-    return any(_THREAD in thread.name for thread in threading.enumerate())
+    return poller_thread() is not None
 
 
 def _grpc_stops() -> bool:

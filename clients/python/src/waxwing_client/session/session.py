@@ -12,7 +12,7 @@ import contextlib
 import logging
 import random
 import time
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -20,12 +20,13 @@ from .. import _proto as pb
 from .._once import ONCE_SECONDS, TEMPORARY_CODES
 from ..errors import NoNodeError, WaxwingError
 from .attachment import FLUSH_MAX, Attachment, Handler, Interrupted
-from .channel import HIDDEN, refused
+from .channel import refused
 from .diagnosis import explain
 from .fork import is_forked, refuse_if_forked
 from .losses import Flushes, Losses
 from .presences import Presences
 from .resource import AsyncResource, spawn
+from .round import LATE_HELLO, Round
 from .settings import Settings
 from .timeout import wait_for
 from .topics import Topics
@@ -37,9 +38,6 @@ T = TypeVar("T")
 log = logging.getLogger("waxwing_client")
 
 CLIENT = "waxwing-python/0.7.0"
-#: How long the first connection may take, for all addresses together.
-START_MAX = 4.0
-CONNECT_MAX = 2.0
 #: How long the client waits for the old node's answers before it uses the new node, and how long
 #: if messages are on their way. The old node reads them for the 30 s of a drain's default grace.
 FENCE_MAX, SENDING_FENCE_MAX = 1.5, 30.0
@@ -80,29 +78,15 @@ class Session:
         self._report: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Connect to the first node that accepts the client. Each address has one try."""
+        """Connect to the first node that accepts the client."""
         refuse_if_forked()
-        end = time.monotonic() + START_MAX
-        addresses = list(dict.fromkeys(self.settings.addresses))
         self._failures = {}
-        for index, address in enumerate(addresses):
-            share = (end - time.monotonic()) / (len(addresses) - index)
-            try:
-                self._current = await wait_for(self._attach_first(address), share)
-            except asyncio.TimeoutError:
-                self._failures[address] = NoNodeError("no answer in time", code="no_node")
-            except WaxwingError as error:
-                self._failures[address] = error
-            except asyncio.CancelledError:
-                if self._newest:  # The node has just accepted the session.
-                    await self._newest.close()
-                raise
-            else:
-                self._current.deliver()
-                self._runner = asyncio.create_task(self._run(self._current))
-                self.loop = self._runner.get_loop()
-                return
-        raise await explain(self._failures, self.settings)
+        if not (first := await self._dial(dict.fromkeys(self.settings.addresses), None)):
+            raise await explain(self._failures, self.settings)
+        self._current = first
+        first.deliver()
+        self._runner = asyncio.create_task(self._run(first))
+        self.loop = self._runner.get_loop()
 
     async def close(self) -> None:
         """End the session. The node then ends its presences and subscriptions."""
@@ -139,7 +123,8 @@ class Session:
             raise WaxwingError(
                 "the client was connected in another event loop",
                 code="other_loop",
-                hint="call connect() in each loop, or use waxwing_client.http in synchronous code",
+                hint="use waxwing_client.http.Http in synchronous code and short loops, "
+                "or call connect() in each lasting loop",
             )
 
     def hand_over(self, call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Future[T] | None:
@@ -368,16 +353,13 @@ class Session:
         """Try all known addresses until one accepts the session."""
         pause = 0.1
         while True:
-            for address in self._candidates(old.address):
-                try:
-                    new = await self._attach(address, old)
-                except WaxwingError as error:
-                    self._failures[address] = error
-                except Exception:
-                    log.exception("can't connect to %s", address)
-                else:
-                    if await self._take_over(old, new):
-                        return new
+            try:
+                new = await self._dial(self._candidates(old.address), old)
+            except Exception:
+                log.exception("can't connect")
+            else:
+                if new and await self._take_over(old, new):
+                    return new
             # Behind a load balancer, the client may reach a draining node again at first.
             await asyncio.sleep(random.uniform(0.5, 1) * min(pause, 5 if old.ended.is_set() else 1))
             pause *= 2
@@ -388,21 +370,20 @@ class Session:
         known = dict.fromkeys([*reported, *self.settings.addresses])
         return iter(sorted(known, key=lambda address: address == last))
 
-    async def _attach_first(self, address: str) -> Attachment:
-        """Open the first attachment, or raise the reason of the node."""
-        while True:
-            try:
-                return await self._attach(address, None)
-            except WaxwingError as error:
-                if str(error) != HIDDEN:
-                    raise
+    async def _dial(self, addresses: Iterable[str], old: Attachment | None) -> Attachment | None:
+        tries = Round(addresses, self.settings.timeout, self._new_attachment, self._failures)
+        new = await tries.run(partial(self._greet, old=old))
+        if old and not new:
+            self._set_sender(old)
+        return new
 
-    async def _attach(self, address: str, old: Attachment | None) -> Attachment:
-        """Open an attachment and restore on it what the client has. `old` may still receive."""
-        new = Attachment(address, self.settings, self._receive, self._on_end, self._on_refusal)
+    def _new_attachment(self, address: str) -> Attachment:
+        return Attachment(address, self.settings, self._receive, self._on_end, self._on_refusal)
+
+    async def _greet(self, new: Attachment, old: Attachment | None) -> None:
+        """Open or resume the session, and restore what the client has. `old` may still receive."""
         try:
-            await new.connect(CONNECT_MAX)
-            if old and not old.ended.is_set():
+            if old and self._sender is old:
                 await self._fence(old)
             async with self._handshake:
                 overlap = old is not None and not old.ended.is_set()
@@ -413,9 +394,8 @@ class Session:
                     hello.linger.FromMilliseconds(round(self.settings.linger * 1000))
                 welcome = await new.hello(hello)
                 previous, self._newest = self._newest, new
-        except BaseException:
-            await new.close()
-            if old:
+        except BaseException as error:
+            if old and getattr(error, "code", "") != LATE_HELLO:
                 self._set_sender(old)  # It still accepts requests, or reports an error.
             raise
         self._token, self._epoch = welcome.resume_token or self._token, welcome.epoch
@@ -428,7 +408,6 @@ class Session:
         self.topics.restore(new)
         self.presences.restore(new, welcome.resumed)
         self._set_sender(new)
-        return new
 
     async def _fence(self, old: Attachment) -> None:
         """Let the old node answer everything first. It refuses requests after the new welcome."""

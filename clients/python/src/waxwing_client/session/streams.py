@@ -10,7 +10,8 @@ from .. import _proto as pb
 from ..errors import NoNodeError, WaxwingError
 from .attachment import Attachment
 from .channel import refused
-from .session import CLIENT, CONNECT_MAX, Session
+from .round import Round
+from .session import CLIENT, Session
 
 
 async def open_stream(
@@ -18,9 +19,9 @@ async def open_stream(
     old: Attachment | None,
     receive: Callable[[Attachment, pb.Event], None] = lambda *_: None,
 ) -> Attachment:
-    """Try each node once, that of `old` last. Raise NoNodeError, or the refusal of the key."""
+    """Try all nodes, that of `old` last. Raise NoNodeError, or the refusal of the key."""
 
-    async def open_at(address: str) -> Attachment:
+    def new_stream(address: str) -> Attachment:
         stream: Attachment = Attachment(
             address,
             session.settings,
@@ -28,24 +29,18 @@ async def open_stream(
             session.on_stream_end,
             session.losses.refused,
         )
-        try:
-            await stream.connect(CONNECT_MAX)
-            await stream.hello(pb.Hello(client=CLIENT, linger={}))
-        except BaseException:
-            await stream.close()
-            raise
-        stream.deliver()
         return stream
 
-    failures = []
-    for address in session.addresses_after(old):
-        try:
-            return await open_at(address)
-        except WaxwingError as error:
-            if error.code in ("forbidden", "unauthenticated"):
-                raise
-            failures.append(f"{address}: {error}")
-    raise NoNodeError(f"no node accepts the client: {'; '.join(failures)}", code="no_node")
+    failures: dict[str, WaxwingError] = {}
+    tries = Round(session.addresses_after(old), session.settings.timeout, new_stream, failures)
+    if stream := await tries.run(lambda it: it.hello(pb.Hello(client=CLIENT, linger={}))):
+        stream.deliver()
+        return stream
+    for error in failures.values():
+        if error.code in ("forbidden", "unauthenticated"):
+            raise error
+    reasons = "; ".join(f"{address}: {error}" for address, error in failures.items())
+    raise NoNodeError(f"no node accepts the client: {reasons}", code="no_node")
 
 
 async def back_off(tries: int) -> None:
