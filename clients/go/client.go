@@ -6,10 +6,8 @@ package waxwing
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand"
-	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +45,7 @@ type Client struct {
 	services  map[*Service]bool
 }
 
-// Connect tries each node once, and returns when one has accepted the client.
+// Connect returns when a node has accepted the client, or when all addresses have failed.
 func Connect(ctx context.Context, options Options) (*Client, error) {
 	if err := options.complete(); err != nil {
 		return nil, err
@@ -59,8 +57,8 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 	c.life, c.end = context.WithCancel(context.Background())
 	ctx, leave := c.enter(ctx)
 	defer leave()
-	first, err := c.tryNodes(ctx, options.Nodes, func(address string) (*stream, error) {
-		return c.attach(ctx, address, nil)
+	first, err := c.tryNodes(ctx, options.Nodes, &c.isClosed, func(s *stream) error {
+		return c.attach(ctx, s, nil)
 	})
 	if err != nil {
 		c.end()
@@ -86,6 +84,7 @@ func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		ctx, leave := c.enter(context.Background())
 		defer leave()
+		defer c.topics.notifyAll()
 		defer c.end()
 		for service := range c.services {
 			service.member.drain()
@@ -161,17 +160,43 @@ func (c *Client) warn(format string, values ...any) {
 }
 
 // signal is a condition variable that works with contexts.
-type signal struct{ waiters chan struct{} }
+type signal struct {
+	first    chan struct{} // wakes one waiter, and needs no allocation for the next one
+	hasFirst bool
+	others   chan struct{}
+}
 
 func (s *signal) notify() {
-	if s.waiters != nil {
-		close(s.waiters)
-		s.waiters = nil
+	if s.hasFirst && len(s.first) == 0 {
+		s.first <- struct{}{}
 	}
+	if s.others != nil {
+		close(s.others)
+		s.others = nil
+	}
+}
+
+// join returns the channel of a waiter. If that is the first one, it must reset hasFirst later.
+func (s *signal) join() chan struct{} {
+	if s.hasFirst {
+		if s.others == nil {
+			s.others = make(chan struct{})
+		}
+		return s.others
+	}
+	if s.hasFirst = true; s.first == nil {
+		s.first = make(chan struct{}, 1)
+	}
+	return s.first
 }
 
 // wait returns nil when the condition is true, or an error when the context or the client ends.
 func (c *Client) wait(ctx context.Context, on *signal, condition func() bool) error {
+	return c.waitWith(ctx, on, c.life.Done(), condition)
+}
+
+// waitWith needs no end if Close notifies the signal. Many waiters on one channel are slow.
+func (c *Client) waitWith(ctx context.Context, on *signal, end <-chan struct{}, condition func() bool) error {
 	for !condition() {
 		if c.life.Err() != nil {
 			return ErrClosed
@@ -179,17 +204,19 @@ func (c *Client) wait(ctx context.Context, on *signal, condition func() bool) er
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if on.waiters == nil {
-			on.waiters = make(chan struct{})
-		}
-		notified := on.waiters
+		notified := on.join()
 		c.unlocked(func() {
+			if end == nil && ctx.Done() == nil { // A select would cost a tenth of a message.
+				<-notified
+				return
+			}
 			select {
 			case <-notified:
 			case <-ctx.Done():
-			case <-c.life.Done():
+			case <-end:
 			}
 		})
+		on.hasFirst = on.hasFirst && notified != on.first
 	}
 	return nil
 }
@@ -250,48 +277,33 @@ func (c *Client) candidates(old *stream) (addresses []string) {
 	return append(addresses, last...)
 }
 
-type opener func(address string) (*stream, error)
-
-// tryNodes returns the first stream that opens. Its error has the code of a refusal, if any.
-func (c *Client) tryNodes(ctx context.Context, addresses []string, open opener) (*stream, error) {
-	code, reasons := ErrNoNode.Code, []string{}
-	for _, address := range addresses {
-		if c.isClosed {
-			return nil, ErrClosed
-		}
-		s, err := open(address)
-		if err == nil || err == ErrClosed {
-			return s, err
-		}
-		if refusal := new(Error); errors.As(err, &refusal) && !isTemporary(err) {
-			code = refusal.Code
-		}
-		reasons = append(reasons, address+": "+strings.TrimPrefix(err.Error(), "waxwing: "))
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	err := &Error{Code: code, Message: strings.Join(reasons, "; "), cause: ctx.Err()}
-	if code == ErrNoNode.Code {
-		err.Hint = "check that a node runs there, and that WAXWING_APP is up to date"
-	}
-	return nil, err
-}
-
 // reconnect tries all nodes until a stream opens. It returns nil when stop becomes true.
-func (c *Client) reconnect(old *stream, stop *bool, open opener) *stream {
-	start, hasWarned := time.Now(), false
+func (c *Client) reconnect(old *stream, stop *bool, greet greeter) *stream {
+	start, isDone, hasWarned := time.Now(), false, false
+	warnOnce := func() {
+		if !isDone && !hasWarned && c.failure != nil {
+			hasWarned = true
+			c.warn("no connection for %v, still trying: %v", warnAfter, c.failure)
+		}
+	}
+	warning := time.AfterFunc(warnAfter, func() { // A round can take longer.
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if old == nil || old.isEnded {
+			warnOnce()
+		}
+	})
+	defer func() { isDone = true; warning.Stop() }()
 	for pause := 100 * time.Millisecond; !*stop && !c.isClosed; {
-		s, err := c.tryNodes(c.life, c.candidates(old), open)
+		s, err := c.tryNodes(c.life, c.candidates(old), stop, greet)
 		if c.failure = err; err == nil {
 			if hasWarned {
 				c.warn("connected again")
 			}
 			return s
 		}
-		if !hasWarned && time.Since(start) > warnAfter {
-			hasWarned = true
-			c.warn("no connection for %v, still trying: %v", warnAfter, err)
+		if time.Since(start) > warnAfter && err != ErrClosed {
+			warnOnce()
 		}
 		c.waitFor(pause/2+time.Duration(c.random.Int63n(int64(pause/2))), func() bool { return *stop })
 		// Behind a load balancer, the client may reach a draining node again at first.

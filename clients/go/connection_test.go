@@ -53,7 +53,7 @@ func TestCancelledUnsentCallsNeverHappen(t *testing.T) {
 	room, err := client.Join(c.ctx, "a", JoinOptions{Key: "ann"})
 	c.ok(err)
 	s := client.session.newest
-	c.untilLocked(client, "the writer waits", func() bool { return s.writable.waiters != nil })
+	c.untilLocked(client, "the writer waits", func() bool { return s.writable.hasFirst })
 	client.mu.Lock()
 	s.rpc = stalledStream{s.rpc, open}
 	s.fence()

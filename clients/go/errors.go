@@ -95,5 +95,5 @@ func withoutGroups(err error) error {
 
 func statusError(err error, trailer metadata.MD) error {
 	code := append(trailer.Get("waxwing-code"), ErrNoNode.Code)[0]
-	return &Error{Code: code, Message: status.Convert(err).Message()}
+	return &Error{Code: code, Message: either(status.Convert(err).Message(), status.Code(err).String())}
 }

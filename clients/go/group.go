@@ -69,8 +69,8 @@ func (c *Client) joinGroup(ctx context.Context, group string, o GroupOptions) (*
 		names: &pb.SubscribeRequest{Topics: clone(o.Topics), Patterns: clone(o.Patterns)},
 	}
 	for ; ; c.pause() {
-		first, err := c.tryNodes(ctx, c.candidates(nil), func(address string) (*stream, error) {
-			return m.join(ctx, address, nil)
+		first, err := c.tryNodes(ctx, c.candidates(nil), &c.isClosed, func(s *stream) error {
+			return m.join(ctx, s, nil)
 		})
 		if err == nil {
 			c.spawn(func() { m.keep(first) })
@@ -144,19 +144,20 @@ func (m *Member) end(err error) {
 	m.news.notify()
 }
 
-func (m *Member) join(ctx context.Context, address string, old *stream) (*stream, error) {
+func (m *Member) join(ctx context.Context, s, old *stream) error {
 	ctx, cancel := context.WithTimeout(ctx, m.client.options.Timeout)
 	defer cancel()
-	s, err := m.client.openPlain(ctx, address, old)
-	if err != nil {
-		return nil, err
+	if err := s.openPlain(ctx, old); err != nil {
+		return err
 	}
 	m.streams[s] = 0
-	s.receive = func(event *pb.Event) {
+	s.receiveBatch = func(b batch) {
 		arrived := time.Now()
-		for _, raw := range event.GetBatch().GetMessages() {
-			m.put(delivery{toMessage(event.GetBatch().Topic, raw), s, arrived})
+		for _, message := range b.messages {
+			m.put(delivery{message, s, arrived})
 		}
+	}
+	s.receive = func(event *pb.Event) {
 		if gap := event.GetGap(); gap != nil {
 			m.put(delivery{event: toGap(gap)})
 		}
@@ -164,9 +165,9 @@ func (m *Member) join(ctx context.Context, address string, old *stream) (*stream
 	if err := m.subscribe(ctx, s); err != nil {
 		s.finish(err)
 		delete(m.streams, s)
-		return nil, err
+		return err
 	}
-	return s, nil
+	return nil
 }
 
 func (m *Member) subscribe(ctx context.Context, s *stream) error {
@@ -194,12 +195,12 @@ func (m *Member) keep(current *stream) {
 		if c.wait(c.life, &c.changed, func() bool { return old.mustLeave || m.isLeaving }) != nil {
 			return
 		}
-		current = c.reconnect(old, &m.isLeaving, func(address string) (*stream, error) {
-			s, err := m.join(c.life, address, old)
+		current = c.reconnect(old, &m.isLeaving, func(s *stream) error {
+			err := m.join(c.life, s, old)
 			if hasCode(err, "forbidden", "unauthenticated") {
 				m.end(err)
 			}
-			return s, err
+			return err
 		})
 		hasAll := current == nil && m.awaitHandled(old)
 		if !old.leave(false, c.options.Timeout) && !hasAll && m.err == nil && !c.isClosed {

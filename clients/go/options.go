@@ -27,8 +27,8 @@ type Options struct {
 	TLS *tls.Config
 	// Linger is how long presences outlive a broken connection. 0: the node decides.
 	Linger time.Duration
-	// Timeout limits calls whose context has no deadline, and the wait of Close for handlers.
-	// Default: 20 s.
+	// Timeout limits calls whose context has no deadline, each try to reach a node, and the wait
+	// of Close for handlers. Default: 20 s.
 	Timeout time.Duration
 	// Traceparent returns the W3C header of a context's span, for publishes and requests.
 	Traceparent func(context.Context) string
@@ -44,6 +44,9 @@ type Options struct {
 	files []*fileOption
 }
 
+// timeoutMax leaves room for additions.
+const timeoutMax = 100 * 365 * 24 * time.Hour
+
 // appNodeName is the name in all certificates of an app's authority.
 const appNodeName = "node.waxwing.internal"
 
@@ -58,7 +61,9 @@ func (o *Options) complete() (err error) {
 	if o.Timeout < 0 || o.Linger < 0 {
 		return ErrInvalid.with("Timeout or Linger is negative; pass 0 for the default")
 	}
-	o.Timeout = either(o.Timeout, 20*time.Second)
+	if o.Timeout = either(o.Timeout, 20*time.Second); o.Timeout > timeoutMax {
+		o.Timeout = timeoutMax
+	}
 	if o.Logf == nil {
 		o.Logf = log.Printf
 	}

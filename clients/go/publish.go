@@ -58,17 +58,25 @@ func (c *Client) Publish(ctx context.Context, topic string, data []byte) (Publis
 func (c *Client) PublishWith(
 	ctx context.Context, topic string, data []byte, options PublishOptions,
 ) (Published, error) {
+	headers := c.traced(ctx, options.Headers)
+	isOneWay := options.Confirm == ConfirmNone && options.Once == "" && ctx.Err() == nil
+	plain := plainPublish{topic, options.Event, data, options.ExcludeSelf}
+	if isOneWay && len(headers) == 0 && plain.isValid() {
+		if isReady, err := c.tellIfReady(func(s *stream) error { return s.tellPlain(&plain) }); isReady {
+			return Published{}, err
+		}
+	}
 	confirm, ok := confirms[options.Confirm]
 	if !ok {
 		return Published{}, ErrInvalid.with("Confirm is %d; use one of its constants", options.Confirm)
 	}
 	publish := &pb.PublishRequest{
-		Topic: topic, Payload: data, Event: options.Event, Headers: c.traced(ctx, options.Headers),
+		Topic: topic, Payload: data, Event: options.Event, Headers: headers,
 		Confirm: confirm, ExcludeSelf: options.ExcludeSelf, Once: options.Once,
 	}
 	message := &pb.Request{Kind: &pb.Request_Publish{Publish: publish}}
-	if options.Confirm == ConfirmNone && options.Once == "" && ctx.Err() == nil {
-		if isReady, err := c.tellIfReady(message); isReady {
+	if isOneWay {
+		if isReady, err := c.tellIfReady(func(s *stream) error { return s.tell(message) }); isReady {
 			return Published{}, err
 		}
 	}
@@ -97,13 +105,13 @@ func (c *Client) PublishWith(
 }
 
 // tellIfReady queues a message if that needs no waiting, and so no timer.
-func (c *Client) tellIfReady(message *pb.Request) (isReady bool, err error) {
+func (c *Client) tellIfReady(tell func(*stream) error) (isReady bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.isClosed || !c.session.sender.hasSpace() {
 		return false, nil
 	}
-	return true, c.session.sender.tell(message)
+	return true, tell(c.session.sender)
 }
 
 // send gives a request to at most one node.

@@ -64,9 +64,7 @@ func (c *Client) callStream() **stream {
 func (c *Client) keepCalls() {
 	for {
 		old := c.calls.current
-		s := c.reconnect(old, &c.isClosed, func(address string) (*stream, error) {
-			return c.openPlain(c.life, address, old)
-		})
+		s := c.reconnect(old, &c.isClosed, func(s *stream) error { return s.openPlain(c.life, old) })
 		if s == nil {
 			return
 		}

@@ -29,6 +29,9 @@ type session struct {
 	newest     *stream // the last stream with a welcome
 	sender     *stream // receives the requests; nil while the session moves
 	isGreeting bool
+	// A proxy has closed a connection. Proxies limit the calls of a connection, so queries then use
+	// a separate one.
+	hasProxy bool
 	// uncertain has the names that may lack messages if the old stream breaks, with the reasons.
 	// It is nil unless two streams overlap.
 	uncertain map[string]string
@@ -45,50 +48,43 @@ func (c *Client) keepSession(current *stream) {
 		if c.wait(c.life, &c.changed, func() bool { return old.mustLeave }) != nil {
 			return
 		}
-		current = c.reconnect(old, &c.isClosed, func(address string) (*stream, error) {
-			next, err := c.attach(c.life, address, old)
-			if err != nil {
-				return nil, err
+		current = c.reconnect(old, &c.isClosed, func(next *stream) error {
+			if err := c.attach(c.life, next, old); err != nil {
+				return err
 			}
-			return next, c.takeOver(old, next)
+			return c.takeOver(old, next)
 		})
 	}
 }
 
-// attach opens a stream, and restores on it what the client has.
-func (c *Client) attach(ctx context.Context, address string, old *stream) (*stream, error) {
-	s, err := c.dial(ctx, address)
-	if err != nil {
-		return nil, err
-	}
+// attach opens or resumes the session, and restores what the client has.
+func (c *Client) attach(ctx context.Context, s, old *stream) error {
 	defer c.changed.notify()
 	session := &c.session
-	if old.isOpen() { // It refuses requests after the new welcome.
+	// The old node refuses requests after the new welcome. Without a sender, the fence is over.
+	if old.isOpen() && !s.isEnded && session.sender != nil {
 		session.sender = nil
 		old.fence()
 		if !c.waitFor(fenceMax, old.isIdle) && old.isSending() {
-			s.finish(ErrClosed) // The node would not wait this long for the hello.
 			c.waitFor(sendingFenceMax, func() bool { return old.isIdle() || c.isClosed })
-			if s, err = c.dial(ctx, address); err != nil {
-				session.sender = session.newest
-				return nil, err
-			}
 		}
 	}
-	s.isSession, s.isHolding, s.receive = true, true, c.receive
+	s.isSession, s.isHolding, s.receive, s.receiveBatch = true, true, c.receive, c.topics.receive
 	if c.isClosed {
-		return nil, ErrClosed
+		return ErrClosed
 	}
 	hello := &pb.Hello{ResumeToken: session.token, Epoch: session.epoch, Overlap: old.isOpen()}
 	if c.options.Linger > 0 {
 		hello.Linger = durationpb.New(c.options.Linger)
 	}
 	session.isGreeting = true
-	err = s.hello(ctx, hello)
+	err := s.hello(ctx, hello)
 	session.isGreeting = false
 	if err != nil {
-		session.sender = session.newest
-		return nil, err
+		if !hasCode(err, lateHello) { // Otherwise, the round tries the address again.
+			session.sender = session.newest
+		}
+		return err
 	}
 	if len(s.welcome.ResumeToken) > 0 {
 		session.token = s.welcome.ResumeToken
@@ -109,7 +105,7 @@ func (c *Client) attach(ctx context.Context, address string, old *stream) (*stre
 		c.reportConnection(Disconnected, s)
 	}
 	session.epoch, session.newest, session.sender = s.welcome.Epoch, s, s
-	return s, nil
+	return nil
 }
 
 // takeOver ends old when next has the subscriptions. It fails if next has ended instead.
@@ -130,8 +126,6 @@ func (c *Client) takeOver(old, next *stream) error {
 
 func (c *Client) receive(event *pb.Event) {
 	switch kind := event.Kind.(type) {
-	case *pb.Event_Batch:
-		c.topics.receive(kind.Batch)
 	case *pb.Event_Mark:
 		c.topics.setPosition(kind.Mark.Topic, kind.Mark.Position)
 	case *pb.Event_Gap:
@@ -186,9 +180,15 @@ func (c *Client) query(ctx context.Context, method string, in, out proto.Message
 			return err
 		}
 		var trailer metadata.MD
-		keyed := c.withKey(ctx)
+		if c.session.hasProxy && s.queryConn == nil {
+			if s.queryConn, err = c.newConn(s.address, &socket{onGoAway: func() {}}, repeatMax); err != nil {
+				return err
+			}
+		}
+		s.socket.queries.Add(1)
+		conn, keyed := either(s.queryConn, s.conn), c.withKey(ctx)
 		c.unlocked(func() {
-			err = s.conn.Invoke(keyed, "/waxwing.v1."+method, in, out, grpc.Trailer(&trailer))
+			err = conn.Invoke(keyed, "/waxwing.v1."+method, in, out, grpc.Trailer(&trailer))
 		})
 		if err == nil {
 			return nil

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -19,27 +19,40 @@ import (
 )
 
 const (
-	connectMax     = 2 * time.Second
 	handshakeMax   = 5 * time.Second
-	keepAlivePause = 5 * time.Second
 	byeMax         = 2 * time.Second
 	flushMax       = time.Minute // for the end of a stream; a silent connection fails sooner
 	frameBytesMax  = 64 << 20
 	windowBytes    = 4 << 20
 	batchBytesMax  = 256 << 10 // of requests that share a frame
+	sharedBytesMax = 4 << 10   // of publishes that share a request; the lowest limits.frame
 	queueBytesMax  = 1 << 20   // above this, callers wait
 	heldBytesMax   = 32 << 20  // of events that wait while the client moves
 )
 
+const (
+	// earlyFrame requests an empty frame, because a proxy may pass the headers of a response only
+	// with data. Nodes before 0.7.0 send none, so a call follows after flushProxyAfter.
+	earlyFrame      = "x-waxwing-early-frame"
+	flushProxyAfter = 500 * time.Millisecond
+)
+
+var sharedBuffers = sync.Pool{New: func() any { return new([sharedBytesMax]byte) }}
+
 type stream struct {
-	client   *Client
-	address  string
-	conn     *grpc.ClientConn
-	rpc      grpc.ClientStream
-	cancel   context.CancelFunc
-	receive  func(*pb.Event)
-	welcome  *pb.Welcome
-	frameMax int
+	client       *Client
+	address      string
+	repeat       int // 0 for the first try of the address
+	socket       *socket
+	conn         *grpc.ClientConn
+	queryConn    *grpc.ClientConn // see session.hasProxy
+	rpc          grpc.ClientStream
+	cancel       context.CancelFunc
+	receive      func(*pb.Event)
+	receiveBatch func(batch) // must not keep the slice of messages
+	welcome      *pb.Welcome
+	frameMax     int
+	liveness
 
 	lastID   uint64
 	pending  map[uint64]*request
@@ -63,10 +76,12 @@ type stream struct {
 	held      []func()
 	heldBytes int
 
-	mustLeave bool // the node drains, or the stream has ended
-	hasBye    bool
-	isEnded   bool
-	failure   error // nil after the end: the node has sent all that it had
+	isReached    bool // a node has started its response, which it does before the hello
+	followsProxy bool
+	mustLeave    bool // the node drains, a proxy closes the connection, or the stream has ended
+	hasBye       bool
+	isEnded      bool
+	failure      error // nil after the end: the node has sent all that it had
 }
 
 type request struct {
@@ -75,6 +90,7 @@ type request struct {
 	wasSent   bool
 	isPublish bool
 	isFence   bool
+	isShared  bool            // later publishes can join the frame
 	oneWay    int             // the last message without a reply, up to this request
 	onReply   func(*pb.Reply) // runs before all later events
 	reply     *pb.Reply
@@ -82,42 +98,57 @@ type request struct {
 	done      signal
 }
 
-func (c *Client) dial(ctx context.Context, address string) (*stream, error) {
+// dial starts a try, which ends with isReached or isEnded.
+func (c *Client) dial(address string, repeat int) *stream {
 	c.rereadFiles()
-	security := grpc.WithInsecure()
-	if c.options.TLS != nil {
-		security = grpc.WithTransportCredentials(credentials.NewTLS(c.options.TLS))
+	life, cancel := context.WithCancel(metadata.AppendToOutgoingContext(c.withKey(c.life), earlyFrame, "1"))
+	s := &stream{client: c, address: address, repeat: repeat, cancel: cancel, frameMax: frameBytesMax}
+	s.pending, s.receive, s.receiveBatch = map[uint64]*request{}, func(*pb.Event) {}, func(batch) {}
+	s.socket = &socket{skipped: repeat, onGoAway: func() { c.spawn(s.followProxy) }}
+	limit := c.options.Timeout
+	if limit < tryMin {
+		limit = tryMin
+	} else if repeat > 0 && limit > repeatMax {
+		limit = repeatMax
 	}
-	conn, err := grpc.Dial("passthrough:///"+address, security,
-		grpc.WithNoProxy(), grpc.WithDisableRetry(),
-		// Without fixed windows, gRPC estimates the bandwidth with a ping for nearly each frame.
-		grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(frameBytesMax)),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{
-			Time: 10 * time.Second, Timeout: 5 * time.Second,
-		}))
-	if err != nil {
-		return nil, err
+	conn, err := c.newConn(address, s.socket, limit+time.Second)
+	if s.conn = conn; err != nil {
+		s.finish(err)
+		return s
 	}
-	life, cancel := context.WithCancel(c.withKey(c.life))
-	s := &stream{client: c, address: address, conn: conn, cancel: cancel, frameMax: frameBytesMax}
-	s.pending, s.receive = map[uint64]*request{}, func(*pb.Event) {}
+	timer := time.AfterFunc(limit, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if !s.isReached {
+			s.finish(s.socket.lateStep())
+		}
+	})
 	c.spawn(func() {
 		s.finish(s.read(life))
-		c.unlocked(func() { conn.Close() })
+		timer.Stop()
+		for _, conn := range []*grpc.ClientConn{conn, s.queryConn} {
+			if conn != nil {
+				c.unlocked(func() { conn.Close() })
+			}
+		}
 	})
-	return s, s.establish(ctx, connectMax, func() bool { return s.rpc != nil })
+	return s
 }
 
-// openPlain opens a stream whose session ends with it. A draining node refuses it if old is open.
-func (c *Client) openPlain(ctx context.Context, address string, old *stream) (*stream, error) {
-	s, err := c.dial(ctx, address)
-	if err != nil {
-		return nil, err
+// followProxy begins a move after a GOAWAY of HTTP/2.
+func (s *stream) followProxy() {
+	if s.followsProxy && !s.mustLeave {
+		s.mustLeave, s.client.session.hasProxy = true, true
+		s.client.changed.notify()
 	}
-	return s, s.hello(ctx, &pb.Hello{Linger: durationpb.New(0), Overlap: old.isOpen()})
 }
 
+// openPlain opens a session that ends with its stream. A draining node refuses it if old is open.
+func (s *stream) openPlain(ctx context.Context, old *stream) error {
+	return s.hello(ctx, &pb.Hello{Linger: durationpb.New(0), Overlap: old.isOpen()})
+}
+
+// hello waits for the welcome, and ends the stream if none arrives.
 func (s *stream) hello(ctx context.Context, hello *pb.Hello) error {
 	hello.Client = clientName
 	r := s.ask(&pb.Request{Kind: &pb.Request_Hello{Hello: hello}}, func(reply *pb.Reply) {
@@ -126,18 +157,13 @@ func (s *stream) hello(ctx context.Context, hello *pb.Hello) error {
 		}
 	})
 	defer delete(s.pending, r.id)
-	return s.establish(ctx, handshakeMax, func() bool { return s.welcome != nil })
-}
-
-// establish waits for a step of the handshake, and ends the stream if the step fails.
-func (s *stream) establish(ctx context.Context, limit time.Duration, isDone func() bool) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, handshakeMax)
 	defer cancel()
-	err := s.client.wait(ctx, &s.client.changed, func() bool { return isDone() || s.isEnded })
+	err := s.client.wait(ctx, &s.client.changed, func() bool { return s.welcome != nil || s.isEnded })
 	if err != nil {
-		s.finish(ErrNoNode.with("no answer: %w", err))
+		s.finish(ErrNoNode.with("no welcome: %w", err))
 	}
-	if isDone() {
+	if s.welcome != nil {
 		return nil
 	}
 	if s.failure == nil {
@@ -149,6 +175,10 @@ func (s *stream) establish(ctx context.Context, limit time.Duration, isDone func
 func (s *stream) isOpen() bool { return s != nil && !s.isEnded && !s.hasBye }
 
 func (s *stream) hasSpace() bool { return s.isOpen() && s.queued <= queueBytesMax }
+
+func (s *stream) hasRoomToHold() bool { return s.heldBytes <= 2*heldBytesMax }
+
+func (r *request) isSettled() bool { return r.reply != nil || r.err != nil }
 
 func (s *stream) isIdle() bool { return len(s.pending) == 0 }
 
@@ -197,26 +227,39 @@ func (s *stream) tell(message *pb.Request) error {
 	return err
 }
 
+// tellPlain is like tell. It appends to the last queued publishes if their buffer has room.
+func (s *stream) tellPlain(p *plainPublish) error {
+	size, last := p.frameSize(), &request{}
+	if len(s.queue) > 0 {
+		last = s.queue[len(s.queue)-1]
+	}
+	if last.isShared && len(last.frame)+size <= sharedBytesMax {
+		last.frame, last.oneWay, s.queued = p.appendTo(last.frame), s.oneWay+1, s.queued+size
+	} else {
+		r := &request{oneWay: s.oneWay + 1, isShared: true}
+		if last.isShared && 2*size <= sharedBytesMax { // A burst will fill the buffer.
+			size = sharedBytesMax
+		}
+		if size == sharedBytesMax {
+			r.frame = p.appendTo(sharedBuffers.Get().(*[sharedBytesMax]byte)[:0])
+		} else {
+			r.frame = p.appendTo(make([]byte, 0, size))
+		}
+		if err := s.enqueue(r); err != nil {
+			return err
+		}
+	}
+	s.oneWay++
+	s.confirmSoon()
+	return nil
+}
+
 // fence queues a request that changes nothing. Its reply follows all earlier ones.
 func (s *stream) fence() *request {
 	s.fenced = s.oneWay
-	nothing := &pb.WatchRequest{Topic: "_waxwing_ping"}
-	r := s.ask(&pb.Request{Kind: &pb.Request_Unwatch{Unwatch: nothing}}, nil)
+	r := s.ask(newPing(), nil)
 	r.isFence = true
 	return r
-}
-
-// keepAlive sends empty frames. The node ends a silent connection, and its ping may wait behind
-// messages.
-func (s *stream) keepAlive() {
-	time.AfterFunc(keepAlivePause, func() {
-		s.client.mu.Lock()
-		defer s.client.mu.Unlock()
-		if s.isOpen() {
-			s.enqueue(&request{})
-			s.keepAlive()
-		}
-	})
 }
 
 func marshal(message proto.Message) ([]byte, error) {
@@ -265,7 +308,7 @@ func (s *stream) withdraw(r *request) bool {
 
 // await waits for the reply. If ctx ends first, it withdraws an unsent request other than a fence.
 func (s *stream) await(ctx context.Context, r *request) (*pb.Reply, error) {
-	err := s.client.wait(ctx, &r.done, func() bool { return r.reply != nil || r.err != nil })
+	err := s.client.wait(ctx, &r.done, r.isSettled)
 	if err != nil && !r.isFence && s.withdraw(r) {
 		s.settle(r, nil, ErrNoNode.with("no node has taken the request: %w", err))
 	} else if err != nil {
@@ -355,6 +398,12 @@ func (s *stream) finish(failure error) {
 func (s *stream) write(life context.Context) {
 	c := s.client
 	for c.wait(life, &s.writable, func() bool { return len(s.queue) > 0 }) == nil && !s.isEnded {
+		if s.noticeThaw(); s.hasThawed {
+			if s.pingFirst(life) != nil {
+				return
+			}
+			continue
+		}
 		// Encoded frames can be joined, because they are lists.
 		joined := make([]byte, 0, least(s.queued, batchBytesMax))
 		for len(s.queue) > 0 {
@@ -363,7 +412,10 @@ func (s *stream) write(life context.Context) {
 				break
 			}
 			r := shift(&s.queue)
-			joined, r.frame, r.wasSent = append(joined, r.frame...), nil, true
+			if joined = append(joined, r.frame...); r.isShared && cap(r.frame) == sharedBytesMax {
+				sharedBuffers.Put((*[sharedBytesMax]byte)(r.frame[:sharedBytesMax]))
+			}
+			r.frame, r.wasSent = nil, true
 			if r.oneWay > s.sent {
 				s.sent = r.oneWay
 			}
@@ -372,46 +424,77 @@ func (s *stream) write(life context.Context) {
 			c.changed.notify()
 		}
 		s.queued -= len(joined)
-		frame, isLast := &pb.ClientFrame{}, s.hasBye && len(s.queue) == 0
-		frame.ProtoReflect().SetUnknown(joined)
-		var err error
-		c.unlocked(func() {
-			if err = s.rpc.SendMsg(frame); err == nil && isLast {
-				err = s.rpc.CloseSend()
-			}
-		})
-		if err != nil {
+		if s.sendFrame(joined, s.hasBye && len(s.queue) == 0) != nil {
 			return
 		}
 	}
+}
+
+func (s *stream) sendFrame(encoded []byte, isLast bool) (err error) {
+	s.client.unlocked(func() {
+		if err = s.rpc.SendMsg(&encoded); err == nil && isLast {
+			err = s.rpc.CloseSend()
+		}
+	})
+	return err
 }
 
 // read opens the stream, and returns why it has ended.
 func (s *stream) read(life context.Context) (err error) {
 	c, kind := s.client, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 	var rpc grpc.ClientStream
-	c.unlocked(func() { rpc, err = s.conn.NewStream(life, kind, "/waxwing.v1.Session/Open") })
+	c.unlocked(func() {
+		rpc, err = s.conn.NewStream(life, kind, "/waxwing.v1.Session/Open", grpc.ForceCodec(rawCodec{}))
+	})
 	if err != nil {
 		return statusError(err, nil)
 	}
-	s.rpc = rpc
+	flush := time.AfterFunc(flushProxyAfter, func() {
+		// A proxy sends what it has buffered together with any answer.
+		s.socket.queries.Add(1)
+		_ = s.conn.Invoke(life, "/grpc.health.v1.Health/Check", new([]byte), new([]byte), grpc.ForceCodec(rawCodec{}))
+	})
+	var headers metadata.MD
+	c.unlocked(func() { headers, _ = rpc.Header() }) // RecvMsg returns the error.
+	flush.Stop()
+	for _, text := range headers.Get("waxwing-frame-max") {
+		if size, err := strconv.Atoi(text); err == nil {
+			s.frameMax = size
+		}
+	}
+	s.rpc, s.isReached = rpc, len(headers) > 0
 	c.changed.notify()
 	c.spawn(func() { s.write(life) })
+	var frames decoder
 	for err == nil {
-		frame := &pb.ServerFrame{}
-		c.unlocked(func() { err = rpc.RecvMsg(frame) })
+		var frame []byte
+		var events []incoming
+		c.unlocked(func() {
+			frames.release()
+			if err = rpc.RecvMsg(&frame); err == nil {
+				events, err = frames.decode(frame)
+			}
+		})
 		if err == io.EOF || s.isEnded {
 			return nil
 		} else if err != nil {
 			return statusError(err, rpc.Trailer())
 		}
-		for _, event := range frame.Events {
-			s.onEvent(event)
+		s.silentChecks = 0
+		for _, next := range events {
+			if next.event != nil {
+				s.onEvent(next.event)
+			} else if s.isHolding {
+				held := batch{next.origin, clone(next.messages)}
+				s.inOrder(func() { s.receiveBatch(held) })
+			} else {
+				s.receiveBatch(next.batch)
+			}
 		}
 		if s.isHolding {
-			s.heldBytes += proto.Size(frame)
+			s.heldBytes += len(frame)
 			c.changed.notify()
-			err = c.wait(life, &c.changed, func() bool { return s.heldBytes <= 2*heldBytesMax })
+			err = c.wait(life, &c.changed, s.hasRoomToHold)
 		}
 	}
 	return err
@@ -423,12 +506,8 @@ func (s *stream) onEvent(event *pb.Event) {
 	case *pb.Event_Welcome:
 		s.welcome, c.endpoints = kind.Welcome, kind.Welcome.Endpoints
 		s.keepAlive()
-		headers, _ := s.rpc.Header() // They have arrived before this event.
-		for _, text := range headers.Get("waxwing-frame-max") {
-			if size, err := strconv.Atoi(text); err == nil {
-				s.frameMax = size
-			}
-		}
+		// A proxy that allows one call for each connection would cause endless moves.
+		s.followsProxy = !s.socket.hasGoAway.Load()
 		c.changed.notify()
 	case *pb.Event_GoAway:
 		if s.mustLeave = true; len(kind.GoAway.Endpoints) > 0 {

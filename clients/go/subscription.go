@@ -140,7 +140,7 @@ func (sub *Subscription) peek(ctx context.Context) (Event, error) {
 	c := sub.client
 	hasNews := func() bool { return !sub.isBusy && (sub.hasUnread() || sub.err != nil) }
 	for ctx.Err() == nil {
-		if err := c.wait(ctx, &sub.news, hasNews); err != nil {
+		if err := c.waitWith(ctx, &sub.news, nil, hasNews); err != nil {
 			return nil, err
 		}
 		switch {

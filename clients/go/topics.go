@@ -14,7 +14,23 @@ type topics struct {
 	exact, patterns map[string]*interest
 	// The last id of each topic and origin, because two streams can receive the same message.
 	// A full seen replaces seenBefore.
-	seen, seenBefore map[string]map[string]string
+	seen, seenBefore map[string]*lastIDs
+}
+
+type lastID struct{ origin, id string }
+
+// lastIDs has an entry for each start of a node that has published to a topic.
+type lastIDs []lastID
+
+func (all *lastIDs) of(b batch) *lastID {
+	start := b.messages[0].ID[:incarnationLength]
+	for i := len(*all) - 1; i >= 0; i-- {
+		if last := &(*all)[i]; last.id[:incarnationLength] == start && last.origin == b.origin {
+			return last
+		}
+	}
+	*all = append(*all, lastID{b.origin, start})
+	return &(*all)[len(*all)-1]
 }
 
 // interest is a topic or a pattern with its subscriptions.
@@ -29,7 +45,7 @@ type interest struct {
 func newTopics() topics {
 	return topics{
 		exact: map[string]*interest{}, patterns: map[string]*interest{},
-		seen: map[string]map[string]string{},
+		seen: map[string]*lastIDs{},
 	}
 }
 
@@ -167,33 +183,30 @@ func (it *interest) end(err error) {
 	}
 }
 
-func (t *topics) receive(batch *pb.Batch) {
-	if len(batch.Messages) == 0 {
-		return
-	}
-	seen := t.seen[batch.Topic]
+func (t *topics) receive(b batch) {
+	topic := b.messages[0].Topic
+	seen := t.seen[topic]
 	if seen == nil {
-		if seen = t.seenBefore[batch.Topic]; seen == nil {
-			seen = map[string]string{}
+		if seen = t.seenBefore[topic]; seen == nil {
+			seen = &lastIDs{}
 		}
 		if len(t.seen) >= seenTopicsMax {
-			t.seenBefore, t.seen = t.seen, map[string]map[string]string{}
+			t.seenBefore, t.seen = t.seen, map[string]*lastIDs{}
 		}
-		t.seen[batch.Topic] = seen
+		t.seen[topic] = seen
 	}
-	origin := batch.Messages[0].Id[:incarnationLength] + batch.Origin
-	last, subscriptions := seen[origin], t.subscriptions(batch.Topic, false)
-	for _, raw := range batch.Messages {
-		if raw.Id > last {
-			last = raw.Id
+	last, subscriptions := seen.of(b), t.subscriptions(topic, false)
+	for _, message := range b.messages {
+		if message.ID > last.id {
+			last.id = message.ID
+			event := Event(message)
 			for sub := range subscriptions {
-				sub.put(toMessage(batch.Topic, raw))
+				sub.put(event)
 			}
 		}
 	}
-	seen[origin] = last
-	if it := t.exact[batch.Topic]; it != nil {
-		it.position.advance(last)
+	if it := t.exact[topic]; it != nil {
+		it.position.advance(last.id)
 	}
 }
 
@@ -219,6 +232,22 @@ func (t *topics) subscriptions(name string, orPattern bool) map[*Subscription]bo
 func (it *interest) addTo(found map[*Subscription]bool) {
 	for sub := range it.subscriptions {
 		found[sub] = true
+	}
+}
+
+func (t *topics) all() map[*Subscription]bool {
+	found := map[*Subscription]bool{}
+	for _, table := range []map[string]*interest{t.exact, t.patterns} {
+		for _, it := range table {
+			it.addTo(found)
+		}
+	}
+	return found
+}
+
+func (t *topics) notifyAll() {
+	for sub := range t.all() {
+		sub.news.notify()
 	}
 }
 
@@ -249,11 +278,7 @@ func (t *topics) report(gap Gap) {
 		}
 	}
 	if len(gap.Topics) == 0 {
-		for _, table := range []map[string]*interest{t.exact, t.patterns} {
-			for _, it := range table {
-				it.addTo(concerned)
-			}
-		}
+		concerned = t.all()
 	}
 	for sub := range concerned {
 		sub.put(Gap{names[sub], gap.Reason, gap.Missing})

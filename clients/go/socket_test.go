@@ -1,0 +1,52 @@
+package waxwing
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSocketReportsOnlySessionDataAndGoAway(t *testing.T) {
+	c := &cluster{T: t}
+	frame := func(kind, stream byte) []byte {
+		return append([]byte{0, 1, 4, kind, 0, 0, 0, 0, stream}, bytes.Repeat([]byte{goAwayFrame}, 260)...)
+	}
+	const pingFrame, windowFrame = 6, 8
+	for _, row := range []struct {
+		last                []byte
+		hasBytes, hasGoAway bool
+	}{{}, {frame(dataFrame, 1)[:10], true, false}, {frame(goAwayFrame, 0), false, true}} {
+		all := bytes.Join([][]byte{frame(pingFrame, 0), frame(dataFrame, 3), frame(windowFrame, 1), row.last}, nil)
+		for _, size := range []int{1, 7, 2000} {
+			node, client := net.Pipe()
+			go func() {
+				node.Write(all)
+				node.Close()
+			}()
+			s := &socket{onGoAway: func() {}}
+			conn, err := s.watched(client, nil)
+			for err != io.EOF {
+				_, err = conn.Read(make([]byte, size))
+			}
+			c.equal([]bool{s.hasSessionBytes.Load(), s.hasGoAway.Load()}, []bool{row.hasBytes, row.hasGoAway})
+		}
+	}
+}
+
+func TestSilentPortNamesTheLateStep(t *testing.T) {
+	t.Parallel()
+	c := &cluster{T: t}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	c.ok(err)
+	defer silent.Close()
+	options := Options{Nodes: []string{freeAddress(), silent.Addr().String()}, Timeout: 3 * time.Second}
+	_, err = Connect(context.Background(), options)
+	c.is(err, ErrNoNode)
+	for _, reason := range []string{"connection refused", lateSteps[answerStep]} {
+		c.equal(strings.Contains(err.Error(), reason), true)
+	}
+}
