@@ -3,7 +3,8 @@
     contract.py WAXWING [--load] [--driver NAME=COMMAND ...] [--only TEXT ...]
 
 Without `--driver`, it runs the clients for Python, Node.js, Go and Rust. The Rust driver is the
-example `driver` beside WAXWING, or the program that RUST_DRIVER names. `--only` selects the runs
+example `driver` beside WAXWING, or the program that RUST_DRIVER names. A few scenarios also run on
+Deno and Bun, if they are installed. Some need nginx and haproxy. `--only` selects the runs
 whose name contains the text. client_contract/driver.py describes the commands of a driver.
 
 `--load` runs the troubles of client_contract/troubles.py instead. Without `--driver`, it also runs
@@ -15,6 +16,7 @@ from __future__ import annotations
 import argparse
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -24,7 +26,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from client_contract.run import Lacks, Run
+from client_contract.run import SLOW_LINE, Lacks, Run
 from client_contract.scenarios import SCENARIOS
 from client_contract.troubles import TROUBLES
 
@@ -32,6 +34,17 @@ HERE = Path(__file__).resolve().parent
 #: Scenarios mostly wait, but load needs a processor.
 AT_ONCE, LOADS_AT_ONCE = 10, 2
 PORTS = "Stubs", "Redis", "HTTP", "WebSocket"
+RUNTIMES = {"Deno": ["deno", "run", "--quiet", "--no-remote", "-A"], "Bun": ["bun"]}
+ON_ALL_RUNTIMES = (
+    "drains_lose_and_repeat_nothing",
+    "killed_node_is_replaced",
+    "killed_node_is_replaced through [::1]",
+    "frozen_node_is_left_within_20_seconds through haproxy",
+    "reload_of_a_proxy_loses_nothing through nginx",
+    "large_messages_keep_the_connection",
+    "tls_client_follows_its_files",
+    "lease_has_one_holder",
+)
 Play = Callable[[Run], str | None]
 
 
@@ -40,9 +53,16 @@ def own_drivers(program: Path, folder: Path, is_load: bool) -> dict[str, list[st
     race = f"-race={not is_load}"
     subprocess.run([script, "build", race, "-o", go, "./internal/driver"], check=True)
     ports = ["node", str(HERE / "client_contract/ports.mjs")]
+    javascript, runtimes = str(HERE / "client_contract/driver.mjs"), {}
+    for name, command in RUNTIMES.items():
+        if not is_load and shutil.which(command[0]):
+            runtimes[name] = [*command, javascript]
+        elif not is_load:
+            print(f"{name}: not run, because it is not on PATH; install it")
     return {
         "Python": [sys.executable, str(HERE / "client_contract/driver.py")],
-        "Node.js": ["node", str(HERE / "client_contract/driver.mjs")],
+        "Node.js": ["node", javascript],
+        **runtimes,
         "Go": [str(go)],
         "Rust": [os.environ.get("RUST_DRIVER", str(program.parent / "examples/driver"))],
         **{name: [*ports, name.lower()] for name in PORTS if is_load},
@@ -85,18 +105,20 @@ def main() -> None:
         given = (text.partition("=") for text in arguments.driver)
         drivers = {name: shlex.split(command) for name, _, command in given}
         drivers = drivers or own_drivers(arguments.program, Path(folder), arguments.load)
-        plays: list[tuple[str, Play, bool]]
+        plays: list[tuple[str, Play, str]]
         if arguments.load:
-            plays = [(title, trouble, False) for title, trouble in TROUBLES.items()]
+            plays = [(title, trouble, "") for title, trouble in TROUBLES.items()]
         else:
-            plays = [(scenario.__name__, scenario, is_slow) for scenario, is_slow in SCENARIOS]
+            plays = [(scenario.__name__, scenario, way) for scenario, way in SCENARIOS]
         running = {}
         with ThreadPoolExecutor(LOADS_AT_ONCE if arguments.load else AT_ONCE) as pool:
-            for title, scenario, is_slow in sorted(plays, key=lambda it: not it[2]):
+            for title, scenario, way in sorted(plays, key=lambda it: it[2] != SLOW_LINE):
                 for client, command in drivers.items():
-                    name = f"{client} {title}{' on a slow line' * is_slow}"
+                    name = f"{client} {title}{way and f' through {way}'}"
+                    if client in RUNTIMES and name.partition(" ")[2] not in ON_ALL_RUNTIMES:
+                        continue
                     if any(text in name for text in arguments.only or [""]):
-                        run = Run(arguments.program, command, Path(folder), is_slow)
+                        run = Run(arguments.program, command, Path(folder), way)
                         running[name] = pool.submit(play, name, scenario, run)
     results = {name: it.result() for name, it in running.items()}
     if arguments.load:

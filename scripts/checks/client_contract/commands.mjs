@@ -1,4 +1,5 @@
 // The input and output of the drivers in JavaScript; see driver.py.
+import process from 'node:process';
 import { createInterface } from 'node:readline';
 
 export const print = (...words) => process.stdout.write(`${words.join(' ')}\n`);

@@ -57,6 +57,7 @@ const commands = {
     open[topic] = await client.join(topic, 'ann');
   },
   depart: (topic) => open[topic].leave(),
+  who: (topic) => client.who(topic),
   async track(handle, topic, key, id) {
     open[handle] = await client.track(topic, key, undefined, { id });
   },
@@ -87,4 +88,4 @@ const commands = {
   close: () => client.close(),
 };
 
-await obey(`+load +readers +tls +files ${hasFlush ? '+flush' : ''}`, commands);
+await obey(`+load +readers +who +order +tls +files ${hasFlush ? '+flush' : ''}`, commands);

@@ -10,6 +10,8 @@ features that it has. Scenarios that need a missing feature are skipped.
     +load     the commands `stream`, `arrive` and `depart`
     +readers  the commands `open`, `read`, `position` and `drop`, and the confirmation `default`
     +who      the command `who`
+    +block    the command `block`, if the client keeps its connection meanwhile
+    +order    commands that arrive together begin at once, in their order
     +tls      it uses the files in the variables WAXWING_CA and WAXWING_KEY_FILE
     +files    the client reads these files itself
 
@@ -32,6 +34,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import sys
+import threading
 from collections.abc import AsyncIterable, Coroutine
 from typing import Any
 
@@ -185,6 +188,11 @@ class Driver:
         self.tasks[name].cancel()
         await asyncio.wait([self.tasks[name]])
 
+    async def block(self, seconds: str) -> None:
+        """Prints `blocked`, and blocks the event loop."""
+        print("blocked")
+        threading.Event().wait(int(seconds))
+
     async def close(self) -> None:
         await self.client.close()
 
@@ -196,7 +204,7 @@ async def main() -> None:
     if has_flush := hasattr(Client, "flush"):
         options["on_unconfirmed"] = lambda count: print("unconfirmed", count)
     driver = Driver(await connect(sys.argv[1], **options))
-    print("ready +load +readers +who +tls +files", "+flush" * has_flush)
+    print("ready +load +readers +who +block +tls +files", "+flush" * has_flush)
     while words := (await asyncio.to_thread(sys.stdin.readline)).split():
         driver.spawn(words[0], driver.run(*words))
 

@@ -23,6 +23,10 @@ class Line:
         self.swallowed = {"up": bytearray(), "down": bytearray()}
         #: How many new connections the line has ended at once.
         self.refused = 0
+        #: How many connections the nodes have ended.
+        self.ended_by_nodes = 0
+        #: New connections pass nothing for this many seconds.
+        self.first_delay = 0.0
         self._is_cut = False
         self._listeners: list[socket.socket] = []
         self._sockets: list[socket.socket] = []
@@ -101,10 +105,12 @@ class Line:
     def _read(self, source: socket.socket, target: socket.socket, direction: str) -> None:
         packets: queue.SimpleQueue[tuple[float, bytes]] = queue.SimpleQueue()
         threading.Thread(target=self._write, args=(packets, target, direction), daemon=True).start()
+        time.sleep(self.first_delay)
         with contextlib.suppress(OSError):
             source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(PACKET):
                 packets.put((time.monotonic() + self.round_trip / 2, data))
+        self.ended_by_nodes += direction == "down"
         packets.put((time.monotonic() + self.round_trip / 2, b""))
 
     def _write(

@@ -10,13 +10,16 @@ from collections import defaultdict
 from contextlib import ExitStack
 from pathlib import Path
 
-from nodes import ENVIRONMENT, Failed, Node, wait_linked, wait_until
+from nodes import ENVIRONMENT, Failed, Node, free_port, wait_linked, wait_until
 
 from .line import Line
+from .proxy import PROXIES, Proxy
 
 PATIENCE = 60
 #: The first of five ports, for gRPC, peers, HTTP, Redis and browsers: of a node, and of its lines.
 PORT, LINE_PORT = 21400, 21410
+#: The ways from a client to its nodes, besides the fast line and `PROXIES`.
+SLOW_LINE, IPV6 = "a slow line", "[::1]"
 _numbers = itertools.count()
 
 
@@ -113,15 +116,18 @@ class Client:
 class Run:
     """Each run has a loopback network of its own, so all use the same ports."""
 
-    def __init__(self, program: Path, driver: list[str], folder: Path, is_slow: bool) -> None:
+    def __init__(self, program: Path, driver: list[str], folder: Path, way: str) -> None:
         number = next(_numbers)
-        self._network = f"127.{1 + os.getpid() % 250}.{number % 250}"
-        self._program, self._driver, self._folder = (
+        self._network = f"127.{1 + (os.getpid() + number // 250) % 250}.{number % 250}"
+        self.program, self._driver, self.folder = (
             program,
             driver,
             folder / str(number),
         )
-        self.line = Line(round_trip=0.3, bits=1e6) if is_slow else Line()
+        self.folder.mkdir()
+        self.line = Line(round_trip=0.3, bits=1e6) if way == SLOW_LINE else Line()
+        self.proxy = Proxy(way, self._network, PORT, self.folder) if way in PROXIES else None
+        self._is_ipv6 = way == IPV6
         #: The line between the nodes that start later.
         self.peer_line: Line | None = None
         #: The environment of the drivers that start later.
@@ -132,15 +138,19 @@ class Run:
         self._clients: list[Client] = []
 
     def start(self, names: str, *settings: str) -> list[Node]:
-        """Adds a node for each letter. Nodes advertise addresses that lead through the line."""
-        self._folder.mkdir(exist_ok=True)
+        """Adds a node for each letter. Nodes advertise addresses that lead along the run's way."""
         for name in names:
             node, host = (
-                Node(name, PORT, self._folder),
+                Node(name, PORT, self.folder),
                 f"{self._network}.{len(self.nodes) + 1}",
             )
             node.grpc, node.peer, node.http, node.redis = (f"{host}:{PORT + i}" for i in range(4))
-            self.addresses[name] = self.line.to(node.grpc, LINE_PORT)
+            if self._is_ipv6:
+                self.addresses[name] = node.grpc = f"[::1]:{free_port()}"
+            elif self.proxy:
+                self.addresses[name] = self.proxy.address
+            else:
+                self.addresses[name] = self.line.to(node.grpc, LINE_PORT)
             for offset in range(2, 5):
                 self.line.to(f"{host}:{PORT + offset}", LINE_PORT + offset)
             flags = [*settings, "--development", f"--listen-web={host}:{PORT + 4}"]
@@ -148,16 +158,19 @@ class Run:
             if self.peer_line:
                 self.peer_line.pass_datagrams(node.peer, LINE_PORT + 1)
                 flags += [f"--advertise-peer={self.peer_line.to(node.peer, LINE_PORT + 1)}"]
-            node.start(self._program, f"--advertise-grpc={self.addresses[name]}", *flags)
+            node.start(self.program, f"--advertise-grpc={self.addresses[name]}", *flags)
             self.nodes.append(node)
         self.converge()
+        if self.proxy:
+            self.resources.callback(self.proxy.end)
+            self.proxy.start()
         return self.nodes[-len(names) :]
 
     def converge(self) -> None:
         wait_linked([node for node in self.nodes if node.is_running()])
 
     def client(self, node: Node, timeout: int = PATIENCE) -> Client:
-        """A client behind the line."""
+        """A client behind the line or the proxy."""
         return self._connect(self.addresses[node.name], timeout)
 
     def near_client(self, node: Node) -> Client:

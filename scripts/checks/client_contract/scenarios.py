@@ -13,11 +13,12 @@ from nodes import Failed, Node, wait_until
 from nodes import run as waxwing
 from redis import Redis
 
-from .run import PATIENCE, Answer, Client, Run
+from .proxy import PROXIES
+from .run import IPV6, PATIENCE, SLOW_LINE, Answer, Client, Run
 
-Scenario = Callable[[Run], None]
-#: Each scenario, and whether its line has 1 Mbit/s and a round trip of 300 ms.
-SCENARIOS: list[tuple[Scenario, bool]] = []
+Scenario = Callable[[Run], str | None]
+#: Each scenario with its way to the nodes. The slow line has 1 Mbit/s and a round trip of 300 ms.
+SCENARIOS: list[tuple[Scenario, str]] = []
 #: A leaving member causes a possible gap if a peer misses this limit. The default of 1 s is too
 #: short on a busy machine.
 LONG_CONFIRM = "--limits-confirm=1m"
@@ -25,15 +26,21 @@ LONG_CONFIRM = "--limits-confirm=1m"
 SLACK = 8
 
 
+def through(*ways: str) -> Callable[[Scenario], Scenario]:
+    def add(play: Scenario) -> Scenario:
+        SCENARIOS.extend((play, way) for way in ways)
+        return play
+
+    return add
+
+
 def scenario(play: Scenario) -> Scenario:
-    SCENARIOS.append((play, False))
-    return play
+    return through("")(play)
 
 
 def timed(play: Scenario) -> Scenario:
     """A scenario with a time limit of the client, which also runs on the slow line."""
-    SCENARIOS.append((play, True))
-    return scenario(play)
+    return through(SLOW_LINE, "")(play)
 
 
 def equal(got: object, expected: object) -> None:
@@ -73,6 +80,12 @@ def during_drain(node: Node, step: Callable[[], object]) -> None:
 
     os.kill(node.pid, signal.SIGTERM)
     wait_until(f"{node.name} has drained", PATIENCE, has_ended)
+
+
+def freeze(pid: int) -> None:
+    """Returns when all threads of the process have stopped."""
+    os.kill(pid, signal.SIGSTOP)
+    os.waitid(os.P_PID, pid, os.WSTOPPED | os.WNOWAIT)
 
 
 def busy_client(run: Run, node: Node, other: Client) -> Client:
@@ -123,6 +136,7 @@ def publish_all(client: Client, topic: str, texts: list[str], size: int = 0) -> 
 # Breaks and drains
 
 
+@through(*PROXIES)
 @timed
 def drains_lose_and_repeat_nothing(run: Run) -> None:
     nodes = run.start("abc", LONG_CONFIRM)
@@ -225,6 +239,7 @@ def silence_lasts_10_to_15_seconds(run: Run) -> None:
         raise Failed(f"the connection has ended after {time.monotonic() - frozen:.1f} s")
 
 
+@through(*PROXIES, IPV6)
 @timed
 def killed_node_is_replaced(run: Run) -> None:
     a, b, _ = run.start("abc")
@@ -233,6 +248,129 @@ def killed_node_is_replaced(run: Run) -> None:
     a.kill()
     other("publish history:1 missed 0 cluster")
     has_returned(client, other)
+
+
+@through(*PROXIES)
+def frozen_node_is_left_within_20_seconds(run: Run) -> str:
+    """After its thaw, the node must find no hello that would take the session back."""
+    a, b, _ = run.start("abc")
+    other = run.near_client(b)
+    client, answers = busy_client(run, a, other), list[Answer]()
+
+    def publishes() -> bool:
+        if client.has("+who"):  # Its answers can come from other nodes.
+            client.begin("who room")
+        answers.append(client.begin("publish load steady 0 node"))
+        return any(answer.is_ok for answer in answers)
+
+    freeze(a.pid)
+    frozen = time.monotonic()
+    wait_until("a publish succeeds", 20 + SLACK, publishes)
+    seconds = time.monotonic() - frozen
+    client.expect("gap news")
+    os.kill(a.pid, signal.SIGCONT)
+    run.converge()
+    client("publish news back 0 node")
+    client.expect("message news back")
+    wait_until("one session for each client", PATIENCE, lambda: attached_sessions(run) == 2)
+    return f"after {seconds:.1f} s"
+
+
+def attached_sessions(run: Run) -> int:
+    return sum(node.status("sessions")["grpc"] for node in run.nodes)
+
+
+@through(*PROXIES)
+def reload_of_a_proxy_loses_nothing(run: Run) -> None:
+    _, b, _ = nodes = run.start("abc", LONG_CONFIRM)
+    other = run.near_client(b)
+    client, sent = busy_client(run, nodes[0], other), list[str]()
+    client("serve echo")
+    assert run.proxy
+    proxy, old_workers = run.proxy, run.proxy.workers()
+
+    def has_reloaded() -> bool:
+        sent.append(str(len(sent)))
+        other(f"publish news {sent[-1]} 0 cluster")
+        equal(client(f"request echo {sent[-1]} 30"), sent[-1])
+        if len(sent) == 1:
+            proxy.reload()
+        return not old_workers & proxy.workers()
+
+    wait_until("the old process has ended", PATIENCE, has_reloaded)
+    has_reloaded()
+    receives(client, "news", sent)
+    equal(other.events("left") + client.events("warning"), [])
+
+
+@through("nginx")
+def reads_outlive_renewed_connections(run: Run) -> None:
+    """nginx requests a new connection after 1,000 calls."""
+    (a,) = run.start("a")
+    client = run.client(a)
+    client.needs("+who")
+    client("subscribe news")
+    for _ in range(40):
+        answers = [client.begin(f"who room:{number}") for number in range(30)]
+        equal({answer() for answer in answers}, {"ok"})
+    publish_all(client, "news", ["end"])
+    receives(client, "news", ["end"])
+
+
+@through("nginx")
+def tls_of_a_proxy_delays_no_connect(run: Run) -> None:
+    """nginx buffers the headers of a response. The clients' other remedies can take 5 s or more."""
+    assert run.proxy
+    folder, host = run.folder, run.proxy.address.partition(":")[0]
+    waxwing(run.program, "certs", "ca", cwd=folder)
+    waxwing(run.program, "certs", "node", "proxy", "--host", host, cwd=folder)
+    run.proxy.certificate, run.variables = folder / "proxy", {"WAXWING_CA": str(folder / "ca.pem")}
+    (a,) = run.start("a")
+    client = run.client(a, timeout=4)
+    client("subscribe news")
+    publish_all(client, "news", ["0"])
+    receives(client, "news", ["0"])
+
+
+@scenario
+def late_connection_opens_one_session(run: Run) -> None:
+    """Each connection is as late as with a dead name server."""
+    (a,) = run.start("a")
+    run.line.first_delay = 7
+    run.client(a)("publish news first 0 node")
+    equal([a.status("sessions")[it] for it in ("grpc", "lingering")], [1, 0])
+
+
+@scenario
+def first_publish_after_a_thaw_arrives(run: Run) -> None:
+    (a,) = run.start("a", "--limits-idle=18s")
+    client, other = run.client(a), run.near_client(a)
+    other("subscribe news")
+    freeze(client.process.pid)
+    confirms = ["none", "node"] * 2
+    answers = [client.begin(f"publish news {at} 0 {it}") for at, it in enumerate(confirms)]
+    wait_until("the node ends the connection", PATIENCE, lambda: run.line.ended_by_nodes)
+    client.process.send_signal(signal.SIGCONT)
+    equal({answer() for answer in answers}, {"ok"})
+    client("publish news 4 0 node")
+    other.expect("message news 4")
+    texts = other.events("message news")
+    equal(texts if client.has("+order") else sorted(texts), numbers(5))
+    equal(client.events("unconfirmed"), [])
+
+
+@scenario
+def blocked_loop_causes_no_gap(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client.needs("+block")
+    client("subscribe news")
+    client.begin("block 60")
+    client.expect("blocked")
+    other("publish news 0 0 node")
+    client.expect("message news 0", seconds=60 + PATIENCE)
+    publish_all(client, "news", ["1"])
+    receives(client, "news", numbers(2))
 
 
 @scenario
@@ -395,6 +533,34 @@ def long_download_keeps_the_connection(run: Run) -> None:
     receives(client, "down", numbers(250))
     client("publish down 250 0 node")
     receives(client, "down", numbers(251))
+
+
+@scenario
+def message_of_a_minute_keeps_the_connection(run: Run) -> None:
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client("subscribe down")
+    run.line.bits = 1.2e5
+    other("publish down 0 900000 node")
+    client.expect("message down 0", seconds=60 + PATIENCE)
+    publish_all(client, "down", ["1"])
+    receives(client, "down", numbers(2))
+
+
+@scenario
+def long_read_keeps_the_connection(run: Run) -> None:
+    """The list needs 20 seconds, and the answer to a ping waits behind it."""
+    (a,) = run.start("a")
+    client, other = run.client(a), run.near_client(a)
+    client.needs("+who")
+    for number in range(80):
+        other(f"track {number} room {number} tab")
+        other(f"update {number} {'x' * 3000}")
+    client("subscribe news")
+    run.line.bits = 1e5
+    client("who room")
+    publish_all(client, "news", ["0"])
+    receives(client, "news", ["0"])
 
 
 @scenario
@@ -712,13 +878,11 @@ def tls_client_follows_its_files(run: Run) -> None:
         works("new-key")
         replace_authority()
         works("new-authority")
-    earlier, earlier_gaps = len(client.events("warning")), len(gaps(client, "news"))
+    earlier = len(client.events("warning"))
     key.write_text("")
     ca.write_text("no certificate")
     run.line.cut()
     run.line.mend()
-    # The Rust client can publish before it has subscribed again. The gap follows the subscribe.
-    wait_until("a new gap", PATIENCE, lambda: len(gaps(client, "news")) > earlier_gaps)
     works("last-good")
     warnings = client.events("warning")[earlier:]
     counts = [sum(str(text) in it for it in warnings) for text in (key, ca, a.key)]

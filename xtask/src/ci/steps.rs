@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::hash::{BuildHasher as _, RandomState};
-use std::io::Result;
+use std::io::{Error, Result};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::process::Command;
@@ -271,6 +271,7 @@ const DEBIAN: &[Need] = &[
     required("command -v zstd", "zstd"),
     required("command -v valgrind", "valgrind"),
     required("command -v haproxy", "haproxy"),
+    required("command -v nginx", "nginx-light"),
     required("command -v ps", "procps"),
     suite::POSTGRESQL.required(),
     suite::PGBOUNCER.required(),
@@ -579,7 +580,14 @@ fn frameworks() -> Result<()> {
 
 fn contract(options: &str) -> Result<()> {
     let mut contract = python_script(&format!("scripts/checks/contract.py {options}"));
-    contract.arg(node()).env("RUST_DRIVER", target("debug/examples/driver")).run()
+    // The script reports a runtime that is missing.
+    for runtime in ["deno", "bun"].into_iter().filter(|_| options.is_empty()) {
+        conda_program(runtime, &format!("{runtime} --version"));
+    }
+    let folders = ["ci/deno/bin", "ci/bun/bin"].map(target);
+    let path = env::var_os("PATH").unwrap_or_default();
+    let path = env::join_paths(env::split_paths(&path).chain(folders)).map_err(Error::other)?;
+    contract.arg(node()).env("PATH", path).env("RUST_DRIVER", target("debug/examples/driver")).run()
 }
 
 fn rust_gateway() -> Result<()> {
