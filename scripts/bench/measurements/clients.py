@@ -31,7 +31,7 @@ from measurements.workers import CACHE, call, released_sources
 FOLDER, BUILT = ROOT / "scripts/bench/clients", CACHE / "clients"
 LANGUAGES = {"python": "Python", "node": "Node.js", "go": "Go", "rust": "Rust"}
 MODES = ("publish", "publish-64", "pipeline", "receive", "receive-busy", "start", "publish-sync")
-RELEASE, COMMIT = "0.5.0", "50d976ff"
+RELEASE, COMMIT = "0.6.0", "75891b70"
 COLUMNS = {"waxwing": "Waxwing", "released": RELEASE, "redis": "Redis", "nats": "NATS"}
 PACKAGES = ("grpcio==1.86.1", "protobuf==7.37.1", "redis[hiredis]==8.2.1", "nats-py==2.17.0")
 GO_PACKAGES = [f"golang-github-nats-io-{name}-dev" for name in ("go-nats", "nkeys", "nuid")]
@@ -69,9 +69,10 @@ def build(language: str, sources: Path) -> App:
         return App(["node", BUILT / "app.mjs"], {"CLIENT": str(client / "dist/esm/index.js")})
     if language == "go":
         return App([build_go(sources)], {})
-    folders = ["--manifest-path", FOLDER / "Cargo.toml", "--target-dir", BUILT]
+    manifest = sources / FOLDER.relative_to(ROOT) / "Cargo.toml"
+    folders = ["--manifest-path", manifest, "--target-dir", BUILT]
     call("cargo", "build", "--quiet", "--release", "--example=app", *folders)
-    return App([BUILT / "release/examples/app"], {})
+    return App([shutil.copy(BUILT / "release/examples/app", BUILT / f"rust-{sources.name}")], {})
 
 
 def build_go(sources: Path) -> Path:
@@ -166,9 +167,7 @@ def start_cost(app: App, system: str, port: int, seconds: float) -> float:
 def columns_of(language: str, mode: str) -> list[str]:
     if mode == "publish-sync":
         return ["waxwing", "released", "redis"] if language == "python" else []
-    # The Rust client of the release has no `Connection`.
-    absent = {"go": ["redis"], "rust": ["released", "redis"]}.get(language, [])
-    return [column for column in COLUMNS if column not in absent]
+    return [it for it in COLUMNS if it != "redis" or language in ("python", "node")]
 
 
 def measure(
@@ -195,9 +194,8 @@ def measure(
         raise Failed("give --rounds and --seconds more than 0")
     if len(installed(program, report, ["waxwing", "redis", "nats"])) < 3:
         return
-    apps = {(language, False): build(language, ROOT) for language in only}
-    for language in set(only) - {"rust"}:
-        apps[language, True] = build(language, released_sources(COMMIT))
+    sources = {False: ROOT, True: released_sources(COMMIT)}
+    apps = {(it, is_old): build(it, sources[is_old]) for it in only for is_old in sources}
     report.headings = ("Language", "Mode", *COLUMNS.values(), "Ratio")
     with (
         servers.redis(PROGRAMS["redis"], 1) as redis,
