@@ -28,6 +28,7 @@ use crate::catch_up::CatchUp;
 use crate::connect::{self, Connector, error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::handles::{HandleId, Router};
+use crate::one_task::OneTask;
 use crate::queries::{Queries, QueryChannel};
 use crate::request_queue::RequestQueue;
 use crate::round::Try;
@@ -541,7 +542,9 @@ impl Driver {
         let source = request_queue.source(id, Arc::clone(&self.publish_queue));
         let has_proxy = self.has_proxy;
         let connecting = async move {
-            let (stream, mut channel) = SessionStream::reach(&to, &options, source).await?;
+            let executor = Some(OneTask::default());
+            let (stream, mut channel) =
+                SessionStream::reach(&to, &options, source, executor).await?;
             if has_proxy && let Ok(endpoint) = connect::endpoint(&to.address, options.timeout) {
                 channel = Connector::new(options.tls.as_ref()).connect_lazily(&endpoint);
             }

@@ -1,7 +1,8 @@
 //! Runs all futures of an HTTP/2 connection in one task.
 //!
 //! hyper starts one task for the socket, and one for the body of each request. A publish would pass
-//! both, and Tokio then wakes a second thread for it.
+//! both, and Tokio then wakes a second thread for it. One task also writes sooner, so
+//! the source of a request must collect concurrent messages itself, as the publish queue does.
 
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -8,6 +8,7 @@ mod flush;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Range;
+use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use bytes::{Bytes, BytesMut};
@@ -51,6 +52,8 @@ struct State {
     reader: Option<Waker>,
     /// Number of sent publishes without an answer, by attachment.
     unanswered: BTreeMap<AttachmentId, usize>,
+    /// The callers that have received an answer since the last frame.
+    answered: usize,
     ids: u64,
     closed: bool,
     /// Size of the last sent frame. New frames start with this capacity.
@@ -99,6 +102,7 @@ impl PublishQueue {
             waiting: HashMap::new(),
             reader: None,
             unanswered: BTreeMap::new(),
+            answered: 0,
             ids: 1,
             closed: false,
             size_hint: 0,
@@ -190,6 +194,13 @@ impl PublishQueue {
         if let Some(messages) = state.take_fence() {
             return Poll::Ready(fence_frame(messages).freeze());
         }
+        // Callers that have just received their answers often publish again. If they run first,
+        // they share this frame and its system call.
+        if !state.frames.is_empty() && std::mem::take(&mut state.answered) > 1 {
+            drop(state);
+            let _ = pin!(tokio::task::yield_now()).poll(cx);
+            return Poll::Pending;
+        }
         let Some(frame) = state.frames.pop_front() else {
             state.waker = Some(cx.waker().clone());
             return Poll::Pending;
@@ -258,6 +269,7 @@ impl PublishQueue {
             return false;
         };
         state.unconfirmed.confirm(by, follows);
+        state.answered += 1;
         if let Some(by) = taken_by
             && let Some(count) = state.unanswered.get_mut(&by)
         {
@@ -487,6 +499,22 @@ mod tests {
         assert_eq!(take(&publish_queue, B), None);
         assert!(take(&publish_queue, A).is_some());
         assert_eq!(take(&publish_queue, A), None);
+    }
+
+    #[test]
+    fn writer_yields_once_after_several_answers() {
+        for (answers, yields) in [(1, false), (2, true)] {
+            let publish_queue = PublishQueue::new(1 << 20);
+            publish_queue.set_owner(Some(A));
+            (0..answers).for_each(|_| drop(push(&publish_queue, b"1", Confirm::Node)));
+            take(&publish_queue, A);
+            for id in (1..).step_by(2).take(answers) {
+                publish_queue.on_reply(A, &Reply { id, ..Reply::default() });
+            }
+            push(&publish_queue, b"2", Confirm::Node);
+            let taken = [(); 2].map(|()| take(&publish_queue, A).is_some());
+            assert_eq!(taken, [!yields, yields]);
+        }
     }
 
     #[test]

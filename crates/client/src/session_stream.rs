@@ -50,6 +50,7 @@ impl SessionStream {
         Try { address, repeat }: &Try,
         options: &DialOptions,
         source: impl FrameSource + Unpin,
+        executor: Option<OneTask>,
     ) -> Result<(Self, Channel), Status> {
         let (watch, pings) = (FrameWatch::default(), Pings::new());
         let arrivals = Arc::clone(&watch.arrivals);
@@ -58,9 +59,12 @@ impl SessionStream {
         let step = Arc::clone(&connector.tcp.step);
         let source = Pinging { source, pings: Arc::clone(&pings) };
         let opening = Box::pin(async {
-            let endpoint = connect::endpoint(address, connect::IDLE)
+            let mut endpoint = connect::endpoint(address, connect::IDLE)
                 .map_err(|error| Status::unavailable(error.to_string()))?;
-            let channel = connector.connect(&endpoint.executor(OneTask::default())).await;
+            if let Some(executor) = executor {
+                endpoint = endpoint.executor(executor);
+            }
+            let channel = connector.connect(&endpoint).await;
             let channel = channel.map_err(|error| Status::unavailable(reason(&error)))?;
             let mut metadata = options.metadata();
             metadata.insert(EARLY_FRAME_HEADER, 1.into());

@@ -74,10 +74,11 @@ impl Dialer {
     async fn reach(&self, to: Try) -> (Try, Result<Stream, Status>) {
         let (sender, frames) = mpsc::channel(QUEUE_MAX);
         let source = Source { frames, is_done: false };
-        let stream = SessionStream::reach(&to, &self.options, source).await.map(|(reader, _)| {
-            let (address, node, events) = (to.address.clone(), String::new(), VecDeque::new());
-            Stream { address, node, sender, reader: Box::new(reader), events }
-        });
+        let stream =
+            SessionStream::reach(&to, &self.options, source, None).await.map(|(reader, _)| {
+                let (address, node, events) = (to.address.clone(), String::new(), VecDeque::new());
+                Stream { address, node, sender, reader: Box::new(reader), events }
+            });
         (to, stream)
     }
 
