@@ -43,8 +43,8 @@ class Proxy:
             text = (DEPLOY / "haproxy.cfg").read_text().partition("listen redis")[0]
             text = f"global\n maxconn 100\n hard-stop-after {GRACE}s\n{text}"
             text = text.replace("bind :", f"bind {self._host}:")
-        if self.certificate:
-            files = f"ssl_certificate {self.certificate}.pem; ssl_certificate_key {self.certificate}.key;"
+        if path := self.certificate:
+            files = f"ssl_certificate {path}.pem; ssl_certificate_key {path}.key;"
             text = text.replace("http2 so_keepalive=5s:2s:3;", f"ssl http2; {files}", 1)
         for offset in 0, 2:
             text = text.replace(f":{7400 + offset}", f":{self._port + offset}")

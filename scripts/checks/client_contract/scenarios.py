@@ -335,7 +335,7 @@ def tls_of_a_proxy_delays_no_connect(run: Run) -> None:
 @scenario
 def late_connection_opens_one_session(run: Run) -> None:
     """Each connection is as late as with a dead name server."""
-    (a,) = run.start("a")
+    (a,) = run.start("a", "--limits-handshake=1m")
     run.line.first_delay = 7
     run.client(a)("publish news first 0 node")
     equal([a.status("sessions")[it] for it in ("grpc", "lingering")], [1, 0])
