@@ -206,10 +206,6 @@ func (c *Client) waitWith(ctx context.Context, on *signal, end <-chan struct{}, 
 		}
 		notified := on.join()
 		c.unlocked(func() {
-			if end == nil && ctx.Done() == nil { // A select would cost a tenth of a message.
-				<-notified
-				return
-			}
 			select {
 			case <-notified:
 			case <-ctx.Done():

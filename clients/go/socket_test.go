@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"math"
 	"net"
 	"strings"
 	"testing"
@@ -35,6 +36,30 @@ func TestSocketReportsOnlySessionDataAndGoAway(t *testing.T) {
 			c.equal([]bool{s.hasSessionBytes.Load(), s.hasGoAway.Load()}, []bool{row.hasBytes, row.hasGoAway})
 		}
 	}
+}
+
+func TestLargestTimeoutAllowsASlowHandshake(t *testing.T) {
+	c := newCluster(t, 1)
+	line, err := net.Listen("tcp", "127.0.0.1:0")
+	c.ok(err)
+	defer line.Close()
+	go func() {
+		for client, err := line.Accept(); err == nil; client, err = line.Accept() {
+			client := client
+			// After an overflow, gRPC would give up after a second.
+			time.AfterFunc(1500*time.Millisecond, func() {
+				defer client.Close()
+				if node, err := net.Dial("tcp", c.nodes[0].grpc); err == nil {
+					defer node.Close()
+					go io.Copy(client, node)
+					io.Copy(node, client)
+				}
+			})
+		}
+	}()
+	client, err := Connect(c.ctx, Options{App: c.app, Nodes: []string{line.Addr().String()}, Timeout: math.MaxInt64})
+	c.ok(err)
+	c.ok(client.Close())
 }
 
 func TestSilentPortNamesTheLateStep(t *testing.T) {

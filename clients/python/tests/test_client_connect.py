@@ -10,6 +10,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from conftest import Secured, free_port
@@ -22,10 +23,10 @@ from waxwing_client.session.settings import check_address, read_settings
 from waxwing_client.testing import Cluster
 
 
-async def refusal(*nodes: str, **options: object) -> NoNodeError:
-    """Return the error of a connection, which must come well before the default timeout."""
+async def refusal(*nodes: str, **options: Any) -> NoNodeError:
+    """Return the error of `connect`, which must come within 5 s after its `timeout`, if any."""
     with pytest.raises(NoNodeError) as raised:
-        await within(10, connect(*nodes, **options))  # type: ignore[arg-type]
+        await within(5 + options.get("timeout", 0), connect(*nodes, **options))
     return raised.value
 
 
@@ -39,7 +40,7 @@ def silent() -> Iterator[str]:
 @scenario
 async def test_dead_and_silent_addresses_are_explained(silent: str) -> None:
     dead = [f"127.0.0.1:{free_port()}" for _ in range(2)]
-    error = str(await refusal(dead[0], silent, dead[1], timeout=1))
+    error = str(await refusal(dead[0], silent, dead[1], timeout=4))
     assert f"{dead[0]}: connection refused" in error
     assert f"{silent}: no answer in time" in error
     assert f"{dead[1]}: connection refused" in error

@@ -17,9 +17,9 @@ before(async () => {
 });
 after(() => Promise.all([plain, secure, strict].map((cluster) => cluster?.stop())));
 
-/** Returns the error text of a connection that fails well before the default timeout. */
+/** Returns the error text of a connection that fails within 5 s after its `timeout`, if any. */
 async function failure(...args) {
-  const error = await within(10, connect(...args)).then(
+  const error = await within(5 + (args.at(-1)?.timeout ?? 0), connect(...args)).then(
     (client) => client.close().then(() => assert.fail('the client has connected')),
     (failed) => failed,
   );
@@ -55,8 +55,8 @@ test('error names each address, the reason and the next step', async (t) => {
     [[unused], 'no_node', 'connection refused', 'start a cluster with `waxwing dev`'],
     [[unused, web], 'no_node', 'this is no gRPC port', '7400 is for gRPC'],
     [[redis], 'no_node', 'this is no gRPC port', '7400 is for gRPC'],
-    [[silent.address, { timeout: 1 }], 'no_node', 'no answer in time', 'another program may use the port'],
-    [[silent.address, { ca, timeout: 1 }], 'no_node', 'no answer in time', 'another program may use the port'],
+    [[silent.address, { timeout: 4 }], 'no_node', 'no answer in time', 'another program may use the port'],
+    [[silent.address, { ca, timeout: 4 }], 'no_node', 'no answer in time', 'another program may use the port'],
     [[tls], 'no_node', 'the port uses TLS', 'ca: "ca.pem"'],
     [[grpc, { ca }], 'no_node', 'the port uses no TLS', 'leave out tls and ca'],
     [[tls, { tls: true }], 'no_node', 'the certificate is not trusted', 'ca: "ca.pem"'],
@@ -88,7 +88,7 @@ test('slow lookup is awaited, or named in the error', async (t) => {
   syncBuiltinESMExports();
   t.after(() => (lookup.mock.restore(), syncBuiltinESMExports()));
   const connecting = connect(address, { timeout: 600 });
-  assert.match((await failure(address, { timeout: 1 })).message, /the name lookup has not finished in time/);
+  assert.match((await failure(address, { timeout: 4 })).message, /the name lookup has not finished in time/);
   answer([{ address: '127.0.0.1' }]);
   await (await within(30, connecting)).close();
 });
