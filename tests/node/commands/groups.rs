@@ -6,14 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_tests::cli;
-use cluster_tests::in_process::{Cluster, publish};
+use cluster_tests::in_process::{Cluster, options, publish};
 use cluster_tests::wait::within;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::Barrier;
-use waxwing_client::{Call, Event, Group, Member, Request, RequestError, Serve};
+use waxwing_client::{Call, Client, Event, Group, Member, Request, RequestError, Serve};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -50,6 +50,23 @@ async fn members_lose_nothing_in_drain_and_leave() {
     numbers.extend(others);
     numbers.sort_unstable();
     assert_eq!((numbers, moves), ((0..100).collect(), 1));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leave_interrupts_the_search_for_a_node() {
+    let mut cluster = Cluster::start(&["a"]).await;
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut options = options(&cluster.node("a"));
+    options.addresses.push(silent.local_addr().unwrap().to_string());
+    let (client, _events) = Client::connect(options).await.unwrap();
+    let mut member = client.join(Group::new("g", ["t"])).await.unwrap();
+    cluster.kill("a").await;
+    // The session and the member each try the silent address, and would wait for 20 seconds.
+    let _tries =
+        within("two tries", async { tokio::join!(silent.accept(), silent.accept()) }).await;
+    member.leave();
+    let rest = async { while member.next().await.is_some() {} };
+    tokio::time::timeout(Duration::from_secs(10), rest).await.expect("the member ends");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
