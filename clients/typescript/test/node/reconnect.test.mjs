@@ -51,8 +51,11 @@ test('long interruption is reported, and ends by itself', { timeout: 90_000 }, a
   const [gap, ...rest] = seen;
   assert.ok(['unknown_start', 'no_answer'].includes(gap), `the nodes have lost the history: ${gap}`);
   assert.deepEqual(rest, ['back']);
+  const gaps = {};
   for await (const event of matching) {
-    assert.deepEqual(event, { type: 'gap', topics: ['history:*'], reason: 'reconnected' });
-    break;
+    if (event.text === 'back') break;
+    gaps[event.topics] = event.reason;
   }
+  // The node answers for the topic and for the pattern in any order.
+  assert.deepEqual(gaps, { 'history:*': 'reconnected', 'history:away': gap });
 });
