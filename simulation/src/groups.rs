@@ -85,6 +85,7 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     let mut violations = verdict::of_process(&verdict::metrics());
     violations.extend(progress.violations.into_iter().chain(ended.err()));
     Ok(Verdict {
+        counted: Vec::new(),
         seed,
         trace: format!("{:016x}", progress.trace),
         simulated_ms: u64::try_from(simulation.cluster.sim.elapsed().as_millis())?,

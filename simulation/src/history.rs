@@ -2,12 +2,15 @@
 //! publish, delete, read and subscribe meanwhile, and `model` judges what they have seen.
 //!
 //! The next fault waits until the cluster has recovered. Seeds from `FIRST_SEED` on run these
-//! simulations. `scenario` runs explicit steps on the same cluster.
+//! simulations. `scenario` runs explicit steps on the same cluster, and `orders` makes scenarios
+//! whose troubles don't wait for a recovery.
 
 mod clients;
 mod disk;
 mod model;
+pub(crate) mod orders;
 mod plan;
+mod probes;
 pub(crate) mod scenario;
 
 use std::cell::{Cell, RefCell};
@@ -25,7 +28,9 @@ use waxwing_base::injected_bugs::InjectedBug;
 
 use self::clients::Clients;
 use self::disk::SimulatedDisk;
-use self::model::{CUT_OFF_AFTER, Event, Judge, ReadKind, TopicModel, Trouble, TroubleKind};
+use self::model::{
+    CUT_OFF_AFTER, Event, Finding, Judge, ReadKind, TopicModel, Trouble, TroubleKind,
+};
 use self::plan::{Fault, HistoryPlan, Kind, SMALL_LIMIT, VALUE_AGE};
 use crate::cluster::{CLIENTS, Cluster};
 use crate::host::{self, DrainState};
@@ -91,10 +96,12 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     let ended = simulation.execute();
     let mut verdict = simulation.verdict(seed);
     verdict.violations.extend(ended.err().map(|it| format!("at {}: {it}", verdict.simulated_ms)));
-    if !verdict.violations.is_empty() {
+    for findings in
+        [&mut verdict.violations, &mut verdict.counted].into_iter().filter(|it| !it.is_empty())
+    {
         let HistoryPlan { nodes, has_disks, has_small_limit, .. } = simulation.clients.plan;
         let setting = format!("{nodes} nodes, disks: {has_disks}, small limit: {has_small_limit}");
-        verdict.violations.insert(1, format!("with {setting}, and {:?}", simulation.troubles));
+        findings.insert(1, format!("with {setting}, and {:?}", simulation.troubles));
     }
     Ok(verdict)
 }
@@ -107,12 +114,14 @@ impl Simulation {
         let small_mailboxes = plan.has_small_mailboxes;
         let settings = Plan { nodes: plan.nodes, small_mailboxes, ..Plan::default() };
         for node in 0..plan.nodes {
-            if plan.has_disks {
+            cluster.shared.disk = None;
+            if plan.has_disks && node + plan.diskless < plan.nodes {
                 let disk = Arc::new(SimulatedDisk::new(rng.fork()));
                 cluster.shared.disk = Some(disk.clone());
                 disks.push(disk);
             }
             let mut config = host::config(&settings, node, &cluster)?;
+            config.cluster.expect = plan.expect.max(1);
             config.node.zone = format!("zone-{}", node % plan.zones);
             if plan.has_small_limit && seed % 5 == 4 {
                 config.limits.namespace_history = SMALL_LIMIT;
@@ -380,7 +389,9 @@ impl Simulation {
         let mut verdict =
             Verdict { seed, simulated_ms, faults: self.faults.clone(), ..Verdict::default() };
         verdict.violations = verdict::of_process(&verdict::metrics());
-        verdict.violations.extend(self.judge(|it| it.violations()).concat());
+        let (blocking, counted) = Finding::split(self.judge(|it| it.findings()).concat());
+        verdict.violations.extend(blocking);
+        verdict.counted = counted;
         let (mut met, mut trace) = ([self.clients.recovered.get(), 0, 0, 0], DefaultHasher::new());
         for (topic, model) in
             self.clients.plan.topics.iter().zip(self.clients.models.borrow().iter())

@@ -3,6 +3,7 @@
 //!
 //! - `simulation run SEED` runs one simulation and prints its verdict as a line of JSON.
 //! - `simulation scenario STEPS` runs explicit steps on topics with history.
+//! - `simulation orders DEPTH` runs each order of so many troubles as a scenario.
 //! - `simulation sweep FROM COUNT` runs many simulations, each in its own process. It fails if a
 //!   guarantee is broken, or if a rare situation occurs in none of them.
 //! - `simulation find BUG` proves that the simulation detects an injected bug.
@@ -66,6 +67,15 @@ enum Arguments {
         /// Write the nodes' log to standard error.
         #[arg(long)]
         log: bool,
+    },
+    /// Run each short order of troubles as a scenario, and fail if one breaks history's promise.
+    Orders {
+        /// Limit for the steps of an order.
+        #[arg(default_value_t = 4)]
+        depth: usize,
+        /// Number of orders that run at the same time.
+        #[arg(long, default_value_t = 2)]
+        jobs: usize,
     },
     /// Run many simulations and print a table.
     Sweep {
@@ -186,7 +196,13 @@ fn main() -> ExitCode {
         Arguments::Scenario { steps, log } => {
             prepare(0, log);
             let ended = history::scenario::run(&steps).inspect_err(|error| eprintln!("{error}"));
+            ended.iter().flatten().for_each(|counted| println!("{counted}"));
             ExitCode::from(u8::from(ended.is_err() || PANICS.load(Ordering::Relaxed) > 0))
+        }
+        Arguments::Orders { depth, jobs } => {
+            let is_kept = history::orders::run(depth, jobs);
+            let is_kept = is_kept.inspect_err(|error| eprintln!("simulation: {error:#}"));
+            ExitCode::from(u8::from(!is_kept.unwrap_or_default()))
         }
         Arguments::Sweep { from, count, jobs, json } => match sweep::run(from, count, jobs) {
             Ok(report) => {

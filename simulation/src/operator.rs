@@ -95,6 +95,7 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     met.insert("operator: revoked keys".to_owned(), progress.revoked.borrow().len() as u64);
     let created = progress.created.borrow().len() as u64;
     Ok(Verdict {
+        counted: Vec::new(),
         seed,
         trace: format!("{:016x}", rng::mix(created ^ simulated_ms)),
         simulated_ms,

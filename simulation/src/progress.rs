@@ -76,6 +76,7 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
         }
     }
     Ok(Verdict {
+        counted: Vec::new(),
         seed,
         trace: format!("{:016x}", journal.fingerprint()),
         simulated_ms: u64::try_from(elapsed.as_millis())?,

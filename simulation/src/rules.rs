@@ -55,6 +55,7 @@ pub(crate) fn run(seed: u64) -> anyhow::Result<Verdict> {
     violations.extend(ended.err().map(|error| error.to_string()));
     let simulated_ms = u64::try_from(simulation.cluster.sim.elapsed().as_millis())?;
     Ok(Verdict {
+        counted: Vec::new(),
         seed,
         trace: format!("{:016x}", rng::mix(simulation.progress.trace.get() ^ simulated_ms)),
         simulated_ms,

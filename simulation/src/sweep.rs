@@ -49,10 +49,11 @@ pub(crate) struct Report {
     needs_rare: bool,
     /// Violations by seed.
     broken: BTreeMap<u64, Vec<String>>,
+    /// `Verdict::counted` by seed.
+    counted: BTreeMap<u64, Vec<String>>,
 }
 
 pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> {
-    let program = std::env::current_exe().context("find this program")?;
     let mut report = Report::default();
     let others = OTHER_KINDS
         .iter()
@@ -60,24 +61,38 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let is_general = from < history::FIRST_SEED;
     let seeds: Vec<u64> = (from..from + count).chain(others.filter(|_| is_general)).collect();
     report.needs_rare = is_general && seeds.len() >= MIN_SIMULATIONS_FOR_RARE;
+    let arguments = |seed: &u64| ["run".to_owned(), seed.to_string()];
+    run_each(&seeds, jobs, arguments, |seed, output| {
+        report.add(*seed, &output);
+        // The report of a long sweep comes many minutes later.
+        if report.broken.contains_key(seed) {
+            eprintln!("seed {seed} has failed; the sweep continues");
+        }
+    })?;
+    Ok(report)
+}
+
+/// Runs this program once for each case, so many times at once.
+pub(crate) fn run_each<Case: Sync>(
+    cases: &[Case],
+    jobs: usize,
+    arguments: impl Fn(&Case) -> [String; 2] + Sync,
+    mut on_output: impl FnMut(&Case, Output),
+) -> anyhow::Result<()> {
+    let program = std::env::current_exe().context("find this program")?;
     let next = AtomicUsize::new(0);
     let (sender, outputs) = mpsc::channel();
     let work = || {
-        while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let output = Command::new(&program).args(["run", &seed.to_string()]).output();
-            _ = sender.send((*seed, output));
+        while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
+            _ = sender.send((case, Command::new(&program).args(arguments(case)).output()));
         }
     };
     thread::scope(|scope| {
         (0..jobs.max(1)).for_each(|_| _ = scope.spawn(work));
-        for (seed, output) in outputs.iter().take(seeds.len()) {
-            report.add(seed, &output.context("run a simulation")?);
-            // The report of a long sweep comes many minutes later.
-            if report.broken.contains_key(&seed) {
-                eprintln!("seed {seed} has failed; the sweep continues");
-            }
+        for (case, output) in outputs.iter().take(cases.len()) {
+            on_output(case, output.context("run a simulation")?);
         }
-        Ok(report)
+        Ok(())
     })
 }
 
@@ -96,7 +111,7 @@ pub(crate) fn find(
             .context("run a simulation")?;
         let verdict: Verdict = serde_json::from_slice(&output.stdout)
             .with_context(|| format!("seed {seed}: no verdict ({})", output.status))?;
-        if let Some(violation) = verdict.violations.into_iter().next() {
+        if let Some(violation) = verdict.violations.into_iter().chain(verdict.counted).next() {
             return Ok(Some((seed, violation)));
         }
     }
@@ -126,6 +141,9 @@ impl Report {
         }
         if !verdict.violations.is_empty() {
             self.broken.insert(verdict.seed, verdict.violations);
+        }
+        if !verdict.counted.is_empty() {
+            self.counted.insert(verdict.seed, verdict.counted);
         }
     }
 
@@ -171,8 +189,11 @@ impl fmt::Display for Report {
         for name in self.missing_situations() {
             writeln!(f, "NEVER OCCURRED: {name}")?;
         }
-        for (seed, violations) in &self.broken {
-            writeln!(f, "BROKEN: seed {seed}; repeat it: cargo xtask sim run {seed} --log")?;
+        let counted = self.counted.iter().map(|it| ("counted", it));
+        for (class, (seed, violations)) in
+            counted.chain(self.broken.iter().map(|it| ("BROKEN", it)))
+        {
+            writeln!(f, "{class}: seed {seed}; repeat it: cargo xtask sim run {seed} --log")?;
             for violation in violations.iter().take(SHOWN) {
                 writeln!(f, "    {violation}")?;
             }

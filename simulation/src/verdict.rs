@@ -29,6 +29,8 @@ pub(crate) struct Verdict {
     /// Number of occurrences of each situation in `RARE`.
     pub(crate) met: BTreeMap<String, u64>,
     pub(crate) violations: Vec<String>,
+    /// Duplicates, wrong orders and needless reports of history. They fail no sweep.
+    pub(crate) counted: Vec<String>,
 }
 
 /// Evidence that a rare situation occurred.
@@ -132,6 +134,7 @@ pub(crate) fn of(
         faults: faults.into_iter().map(|(kind, count)| (kind.to_owned(), count)).collect(),
         met: met.collect(),
         violations,
+        counted: Vec::new(),
     }
 }
 

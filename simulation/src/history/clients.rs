@@ -48,7 +48,7 @@ pub(super) struct Clients {
 
 /// What a subscriber keeps over its connections.
 #[derive(Default)]
-struct Subscriber {
+pub(super) struct Subscriber {
     number: usize,
     topics: Vec<usize>,
     positions: Positions,
@@ -95,7 +95,7 @@ impl Clients {
         self.recorder.now_us() / 1_000
     }
 
-    fn model(&self, topic: usize) -> RefMut<'_, TopicModel> {
+    pub(super) fn model(&self, topic: usize) -> RefMut<'_, TopicModel> {
         RefMut::map(self.models.borrow_mut(), |models| &mut models[topic])
     }
 
@@ -133,11 +133,11 @@ impl Clients {
 
     /// Publishes a new message. On a topic with keys, repeats it until it is confirmed.
     pub(super) async fn publish(&self, topic: usize, node: usize, rng: &mut Rng) {
-        let number = self.model(topic).messages.len();
-        self.model(topic).messages.push(Message { begun: self.now(), ..Message::default() });
         if !self.plan.topics[topic].has_keys {
-            return self.attempt(topic, number, node).await;
+            self.publish_once(topic, node).await;
+            return;
         }
+        let number = self.new_message(topic);
         while self.model(topic).messages[number].confirmed.is_none() && self.is_changing.get() {
             let [one, other] =
                 [(); 2].map(|()| self.attempt(topic, number, rng.below(self.plan.nodes)));
@@ -155,7 +155,20 @@ impl Clients {
         }
     }
 
-    async fn attempt(&self, topic: usize, number: usize, node: usize) {
+    /// Returns the number of the new message, or `None` without an answer.
+    pub(super) async fn publish_once(&self, topic: usize, node: usize) -> Option<usize> {
+        let number = self.new_message(topic);
+        self.attempt(topic, number, node).await.map(|()| number)
+    }
+
+    fn new_message(&self, topic: usize) -> usize {
+        let messages = &mut self.model(topic).messages;
+        messages.push(Message { begun: self.now(), ..Message::default() });
+        messages.len() - 1
+    }
+
+    /// Returns `None` without an answer.
+    async fn attempt(&self, topic: usize, number: usize, node: usize) -> Option<()> {
         let plan = &self.plan.topics[topic];
         let attempt = self.model(topic).messages[number].attempts.len();
         self.model(topic).messages[number].attempts.push((node, self.now()..=u64::MAX));
@@ -168,9 +181,7 @@ impl Clients {
             ..PublishRequest::default()
         };
         let answer = self.call(node, PUBLISHED_WITHIN, async |it| it.publish(request).await).await;
-        let (Some(answer), message) = (answer, &mut self.model(topic).messages[number]) else {
-            return;
-        };
+        let (answer, message) = (answer?, &mut self.model(topic).messages[number]);
         let (_, time) = &mut message.attempts[attempt];
         *time = *time.start()..=self.now();
         message.is_published_again |= was_confirmed && !answer.repeated;
@@ -180,6 +191,7 @@ impl Clients {
             message.is_ordered = is_copied && answer.unknown == 0 && message.attempts.len() == 1;
             message.confirmed = Some((self.now(), answer.id));
         }
+        Some(())
     }
 
     /// Runs `change` with pauses until `is_changing` is cleared.
@@ -224,7 +236,7 @@ impl Clients {
     }
 
     /// Deletes one message or all, and repeats that until no node is missing.
-    async fn delete(&self, topic: usize, number: Option<usize>, rng: &mut Rng) {
+    pub(super) async fn delete(&self, topic: usize, number: Option<usize>, rng: &mut Rng) {
         let (plan, begun) = (&self.plan.topics[topic], self.now());
         let confirmed = number.and_then(|it| self.model(topic).messages[it].confirmed.clone());
         let id = confirmed.map(|(_, id)| id).unwrap_or_default();
@@ -267,14 +279,14 @@ impl Clients {
         }
     }
 
-    /// Returns `None` without an answer.
+    /// Returns the position of the page, or `None` without an answer.
     pub(super) async fn read(
         &self,
         topic: usize,
         node: usize,
         kind: ReadKind,
         since: &str,
-    ) -> Option<()> {
+    ) -> Option<String> {
         let (name, begun) = (self.plan.topics[topic].name.clone(), self.now());
         // An age reveals each eviction, and would end the checks.
         let since = if self.plan.topics[topic].may_evict { "" } else { since };
@@ -284,7 +296,29 @@ impl Clients {
             (begun..=self.now(), page.batches.iter().flat_map(numbers).collect());
         let loss = (!page.recovered).then_some(page.reason);
         self.model(topic).reads.push(Read { kind, node, time, messages, loss });
-        Some(())
+        Some(page.position)
+    }
+
+    /// Reads all messages, as a client that later subscribes with the position of the page.
+    pub(super) async fn read_as_subscriber(&self, topic: usize, node: usize) -> Option<Subscriber> {
+        let position = self.read(topic, node, ReadKind::All, "").await?;
+        let mut subscriber = self.new_subscriber(vec![topic]);
+        subscriber.positions.replace(&self.plan.topics[topic].name, &position);
+        let model = &mut *self.model(topic);
+        let Read { time, messages, loss, .. } = model.reads.last()?.clone();
+        let (at, events) = (*time.end(), model.streams.get_mut(&subscriber.number)?);
+        events.push((0, Event::Joined));
+        events.extend(loss.map(|reason| (at, Event::Loss(Loss { reason, since: 0, time }))));
+        events.extend(messages.into_iter().map(|it| (at, Event::Message(it))));
+        Some(subscriber)
+    }
+
+    /// Its number follows those of all others.
+    pub(super) fn new_subscriber(&self, topics: Vec<usize>) -> Subscriber {
+        let last = |topic: &usize| self.model(*topic).streams.keys().next_back().copied();
+        let number = topics.iter().filter_map(last).max().map_or(0, |last| last + 1);
+        topics.iter().for_each(|it| _ = self.model(*it).streams.insert(number, Vec::new()));
+        Subscriber { number, topics, ..Subscriber::default() }
     }
 
     pub(super) async fn subscribe(
@@ -369,7 +403,7 @@ impl Clients {
     }
 
     /// Receives until the stream ends.
-    async fn follow(&self, subscriber: &mut Subscriber, node: usize) -> Option<()> {
+    pub(super) async fn follow(&self, subscriber: &mut Subscriber, node: usize) -> Option<()> {
         let Subscriber { number, topics, positions, last_losses } = subscriber;
         let names: Vec<_> = topics.iter().map(|it| self.plan.topics[*it].name.clone()).collect();
         let index = |name: &str| Some(topics[names.iter().position(|it| it == name)?]);

@@ -11,13 +11,16 @@ use async_trait::async_trait;
 use cluster_tests::rng::Rng;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
-use waxwing_store::{Changes, Key, Store};
+use waxwing_store::{Changes, Key, Section, Store};
 
 const WRITE_MS: Range<usize> = 5..200;
 
+type Rows = BTreeMap<Key, Vec<u8>>;
+
 #[derive(Debug)]
 pub(super) struct SimulatedDisk {
-    rows: Mutex<BTreeMap<Key, Vec<u8>>>,
+    rows: Mutex<Rows>,
+    snapshot: Mutex<Rows>,
     rng: Mutex<Rng>,
     /// Writes wait while this is set.
     pub(super) is_stalled: AtomicBool,
@@ -25,7 +28,23 @@ pub(super) struct SimulatedDisk {
 
 impl SimulatedDisk {
     pub(super) fn new(rng: Rng) -> Self {
-        Self { rows: Mutex::default(), rng: Mutex::new(rng), is_stalled: AtomicBool::new(false) }
+        let (rows, snapshot, is_stalled) = Default::default();
+        Self { rows, snapshot, rng: Mutex::new(rng), is_stalled }
+    }
+
+    /// Runs a step of a scenario. Returns false if it is none for disks.
+    pub(super) fn change(&self, verb: &str) -> bool {
+        let [mut rows, mut snapshot] = [&self.rows, &self.snapshot]
+            .map(|it| it.try_lock().expect("no task holds the lock between two ticks"));
+        match verb {
+            "stall" => self.is_stalled.store(true, Ordering::Relaxed),
+            "wipe" => rows.clear(),
+            "damage" => rows.range_mut(Section::Items.all()).for_each(|(_, row)| row.fill(0xff)),
+            "snapshot" => snapshot.clone_from(&rows),
+            "rewind" => rows.clone_from(&snapshot),
+            _ => return false,
+        }
+        true
     }
 
     async fn apply(&self, changes: &Changes) {

@@ -3,6 +3,9 @@
 //! The model knows publishes, answers, deletions, and when nodes had troubles. It knows no starts,
 //! logs or positions. A message is its index in `TopicModel::messages`, and times are milliseconds.
 //!
+//! A `Finding` is *blocking* if it breaks the promise of `docs/guarantees.md`, and otherwise
+//! *counted*. Under several troubles, the promise allows what would be counted.
+//!
 //! Invariant: each exception quotes the sentence of `docs/guarantees.md` from which it follows.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +35,18 @@ pub(super) enum TroubleKind {
     Outage,
     /// A log and its copy can be missing together.
     Double,
+    /// Any troubles follow each other without a recovery.
+    Several,
+    /// The nodes forget deletions, so a node that has missed one drops its messages.
+    Purge,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Finding {
+    /// A loss without a report, a lost stored message, or a deleted message that stays.
+    Blocking(String),
+    /// A duplicate, a wrong order or a needless report.
+    Counted(String),
 }
 
 /// A fault, from its beginning until the cluster has recovered.
@@ -123,6 +138,27 @@ impl Message {
     }
 }
 
+impl Finding {
+    fn of(self, subject: &str) -> Self {
+        match self {
+            Self::Blocking(text) => Self::Blocking(format!("{subject}: {text}")),
+            Self::Counted(text) => Self::Counted(format!("{subject}: {text}")),
+        }
+    }
+
+    /// The texts of the blocking findings, and those of the counted ones.
+    pub(super) fn split(all: impl IntoIterator<Item = Self>) -> (Vec<String>, Vec<String>) {
+        let (mut blocking, mut counted) = (Vec::new(), Vec::new());
+        for finding in all {
+            match finding {
+                Self::Blocking(text) => blocking.push(text),
+                Self::Counted(text) => counted.push(text),
+            }
+        }
+        (blocking, counted)
+    }
+}
+
 impl Trouble {
     /// Whether some running nodes don't reach this one.
     fn cuts_off(&self, node: usize) -> bool {
@@ -132,22 +168,29 @@ impl Trouble {
 }
 
 impl Judge<'_> {
-    /// The first violation of each stream and read.
-    pub(super) fn violations(&self) -> Vec<String> {
+    /// The first finding of each class, for each stream and read.
+    pub(super) fn findings(&self) -> Vec<Finding> {
         let name = &self.topic.name;
-        let streams = self.model.streams.iter().filter_map(|(subscriber, events)| {
-            let error = self.check_stream(events).and_then(|()| self.check_end(events)).err()?;
-            Some(format!("{name}, subscriber {subscriber}: {error}"))
+        let streams = self.model.streams.iter().flat_map(|(subscriber, events)| {
+            let (mut counted, subject) = (None, format!("{name}, subscriber {subscriber}"));
+            let lost =
+                self.check_stream(events, &mut counted).and_then(|()| self.check_end(events));
+            counted
+                .into_iter()
+                .chain(lost.err().map(Finding::Blocking))
+                .map(move |it| it.of(&subject))
         });
-        let reads = self.model.reads.iter().filter_map(|read| {
-            let (error, Read { kind, node, time, .. }) = (self.check_read(read).err()?, read);
-            Some(format!("{name}, {kind:?} from n{node} at {time:?}: {error}"))
+        let reads = self.model.reads.iter().flat_map(|read| {
+            let Read { kind, node, time, .. } = read;
+            let subject = format!("{name}, {kind:?} from n{node} at {time:?}");
+            let counted = self.check_order(read).or_else(|| self.check_report(read));
+            counted.into_iter().chain(self.check_read(read).err()).map(move |it| it.of(&subject))
         });
         // "A node may not know a key that another one has seen."
         let has_all_keys = self.topic.is_stored && self.plan.nodes == 1;
         let again = self.model.messages.iter().position(|it| has_all_keys && it.is_published_again);
         let again = again.map(|it| format!("{name}: forgot the key of {}", self.describe(it)));
-        streams.chain(reads).chain(again).collect()
+        streams.chain(reads).chain(again.map(Finding::Counted)).collect()
     }
 
     pub(super) fn has_all_arrived(&self) -> bool {
@@ -167,6 +210,15 @@ impl Judge<'_> {
 
     fn has(&self, kind: TroubleKind, time: RangeInclusive<u64>) -> bool {
         self.during(time).any(|it| it.kind == kind)
+    }
+
+    fn has_several(&self, time: RangeInclusive<u64>) -> bool {
+        self.has(TroubleKind::Double, time.clone()) || self.has(TroubleKind::Several, time)
+    }
+
+    /// "Duplicates and needless reports are then possible."
+    fn count(&self, time: RangeInclusive<u64>, text: String) -> Option<Finding> {
+        (!self.has_several(time)).then_some(Finding::Counted(text))
     }
 
     fn has_partition(&self, time: RangeInclusive<u64>) -> bool {
@@ -211,19 +263,17 @@ impl Judge<'_> {
         times.any(|time| !time.is_empty() && is_key_unknown(time))
     }
 
-    fn check_reason(&self, Loss { reason, since, time }: &Loss) -> Result<(), String> {
-        use TroubleKind::{Away, CutOff, Double, Outage, Paused};
+    fn check_reason(&self, Loss { reason, since, time }: &Loss) -> Option<Finding> {
+        use TroubleKind::{Away, CutOff, Outage, Paused};
         let (from, at) = (*time.start(), *time.end());
-        // "A client can receive `recovered: false` or a gap while a node is cut off, frozen or
-        // slow, or while two are down."
+        // "It can get a report instead while a node is cut off, frozen or slow."
         let is_silent = self.has_partition(time.clone())
             || self.slow.iter().any(|slow| *slow <= at && from <= slow + REPORTED_WITHIN_MS)
-            || [Paused, Double, Outage].iter().any(|it| self.has(*it, time.clone()));
+            || [Paused, Outage].iter().any(|it| self.has(*it, time.clone()));
         // Stored messages return with their nodes, but a position from that time has passed them.
         let away = if self.topic.is_stored && *since == 0 { from..=at } else { *since..=at };
-        let is_gone = self.has(Double, away.clone())
-            || self.has(Outage, if self.topic.is_stored { time.clone() } else { away.clone() })
-            // "If `limits.history` is full, this can also happen while one node is down."
+        let is_gone = self.has(Outage, if self.topic.is_stored { time.clone() } else { away.clone() })
+            // "[...] or while `limits.history` is full."
             || self.plan.has_small_limit
                 && [Away, Paused, CutOff].iter().any(|it| self.has(*it, away.clone()));
         let is_true = match &reason[..] {
@@ -235,9 +285,8 @@ impl Judge<'_> {
             "unknown_start" | "MEMBER_LOST" => is_gone,
             _ => false,
         };
-        is_true
-            .then_some(())
-            .ok_or_else(|| format!("false reason {reason} at {time:?} since {since}"))
+        let text = format!("false reason {reason} at {time:?} since {since}");
+        self.count(away, text).filter(|_| !is_true)
     }
 
     /// The confirmed messages that a subscriber needs, apart from those that a loss covers.
@@ -248,36 +297,53 @@ impl Judge<'_> {
         all.filter(move |(_, it)| is_needed(it)).map(|(number, _)| number)
     }
 
-    fn check_stream(&self, events: &[(u64, Event)]) -> Result<(), String> {
+    /// Returns a silent loss. `counted` receives the first other finding.
+    fn check_stream(
+        &self,
+        events: &[(u64, Event)],
+        counted: &mut Option<Finding>,
+    ) -> Result<(), String> {
         // A client loads the current state after a loss, so the checks begin again.
         let (mut since, mut received) = (u64::MAX, BTreeSet::<usize>::new());
         for (at, event) in events {
-            match event {
-                Event::Joined => since = *at,
-                Event::Loss(loss) => {
-                    self.check_reason(loss)?;
+            let since_publish = |number: usize| self.model.messages[number].begun..=*at;
+            let finding = match event {
+                Event::Joined => {
                     since = *at;
-                    // "After such a report, a client can receive earlier messages again."
+                    None
+                }
+                Event::Loss(loss) => {
+                    since = *at;
+                    // "After a report, a client can receive earlier messages again."
                     let is_late = matches!(&loss.reason[..], "unknown_start" | "MEMBER_LOST");
                     received.retain(|it| !is_late && self.model.messages[*it].attempts.len() == 1);
+                    self.check_reason(loss)
                 }
                 Event::Message(number) if !received.insert(*number) => {
-                    if !self.may_repeat(*number, *at) {
-                        return Err(format!("repeat of {} at {at}", self.describe(*number)));
-                    }
+                    let text = format!("repeat of {} at {at}", self.describe(*number));
+                    self.count(since_publish(*number), text)
+                        .filter(|_| !self.may_repeat(*number, *at))
                 }
                 Event::Message(number) => {
-                    let is_skipped =
-                        |it: &usize| !received.contains(it) && self.precedes(*it, *number);
-                    if let Some(skipped) = self.needed(since).find(is_skipped) {
-                        let is_late = |(_, it): &(u64, Event)| matches!(it, Event::Message(it) if *it == skipped);
-                        let what =
-                            if events.iter().any(is_late) { "wrong order" } else { "silent loss" };
-                        let [number, skipped] = [*number, skipped].map(|it| self.describe(it));
-                        return Err(format!("{what}: {number} at {at} without {skipped}"));
+                    // After several troubles, `check_end` judges whether a message has arrived.
+                    let is_skipped = |it: &usize| {
+                        !received.contains(it)
+                            && self.precedes(*it, *number)
+                            && !self.has_several(since_publish(*it))
+                    };
+                    let Some(skipped) = self.needed(since).find(is_skipped) else { continue };
+                    let is_late =
+                        |(_, it): &(u64, Event)| matches!(it, Event::Message(it) if *it == skipped);
+                    let [number, skipped] = [*number, skipped].map(|it| self.describe(it));
+                    if !events.iter().any(is_late) {
+                        return Err(format!("silent loss: {number} at {at} without {skipped}"));
                     }
+                    Some(Finding::Counted(format!(
+                        "wrong order: {number} at {at} without {skipped}"
+                    )))
                 }
-            }
+            };
+            *counted = counted.take().or(finding);
         }
         Ok(())
     }
@@ -308,14 +374,10 @@ impl Judge<'_> {
         })
     }
 
-    fn check_read(&self, read: &Read) -> Result<(), String> {
-        let Read { kind, time, messages, loss, .. } = read;
+    fn check_order(&self, Read { kind, time, messages, loss, .. }: &Read) -> Option<Finding> {
         for (index, number) in messages.iter().enumerate() {
-            if self.model.messages[*number].deleted.is_some_and(|at| at < *time.start()) {
-                return Err(format!("deleted message {}", self.describe(*number)));
-            }
             for later in &messages[index + 1..] {
-                let Message { attempts, may_be_deleted, .. } = &self.model.messages[*later];
+                let Message { begun, attempts, may_be_deleted, .. } = &self.model.messages[*later];
                 // "A repeat is a new message only [...] if none has the first message."
                 let is_new = attempts.len() > 1 && (loss.is_some() || *may_be_deleted)
                     || self.topic.kind.has_value() && self.may_replace_value(*later, *time.end());
@@ -324,23 +386,37 @@ impl Judge<'_> {
                         && (is_new || self.may_repeat(*later, *time.end())));
                 if is_repeat || !is_new && self.precedes(*later, *number) {
                     let [number, later] = [*number, *later].map(|it| self.describe(it));
-                    return Err(format!("{number} is in front of {later}"));
+                    return self
+                        .count(*begun..=*time.end(), format!("{number} is in front of {later}"));
                 }
             }
         }
-        if *kind == ReadKind::Values {
-            // The rule keeps one value, so each subscriber that falls behind can receive a gap.
-            return Ok(());
+        None
+    }
+
+    fn check_report(&self, read: &Read) -> Option<Finding> {
+        let reason = read.loss.clone()?;
+        // The rule keeps one value, so each subscriber that falls behind can receive a gap.
+        if read.kind == ReadKind::Values || reason == "LINK" && self.has_missed_value(read) {
+            return None;
         }
-        if loss.as_deref() == Some("LINK") && self.has_missed_value(read) {
-            return Ok(());
+        self.check_reason(&Loss { reason, since: 0, time: read.time.clone() })
+    }
+
+    fn check_read(&self, read: &Read) -> Result<(), Finding> {
+        let Read { kind, time, messages, loss, .. } = read;
+        // "A deleted one is gone by then."
+        let has_met = !self.has(TroubleKind::Several, time.clone());
+        let is_deleted =
+            |it: &&usize| self.model.messages[**it].deleted.is_some_and(|at| at < *time.start());
+        if let Some(number) = messages.iter().find(is_deleted).filter(|_| has_met) {
+            return Err(Finding::Blocking(format!("deleted message {}", self.describe(*number))));
         }
-        if let Some(reason) = loss {
-            return self.check_reason(&Loss {
-                reason: reason.clone(),
-                since: 0,
-                time: time.clone(),
-            });
+        // No report excuses the loss of a stored message whose disk is intact.
+        let needs_all =
+            *kind == ReadKind::Final && self.topic.is_stored && !self.plan.has_small_limit;
+        if *kind == ReadKind::Values || loss.is_some() && !needs_all {
+            return Ok(());
         }
         // "Each side knows only its own messages [...] until the partition ends." "A message
         // without a copy is missing while its node is away."
@@ -357,7 +433,7 @@ impl Judge<'_> {
             Kind::Short if self.plan.nodes == 1 => SHORT,
             _ => usize::MAX,
         };
-        match kind {
+        let checked = match kind {
             ReadKind::Value => self.check_value(messages.first().copied(), &known, *time.end()),
             ReadKind::Final if messages.len() > most => Err(format!("{} messages", messages.len())),
             ReadKind::Replay(exchanges)
@@ -365,9 +441,12 @@ impl Judge<'_> {
             {
                 Err(format!("{exchanges} exchanges for {} messages", messages.len()))
             }
-            _ if self.topic.kind.has_value() => Ok(()),
+            _ if self.topic.kind.has_value() || self.has(TroubleKind::Purge, 0..=*time.end()) => {
+                Ok(())
+            }
             _ => self.check_kept(read, &known),
-        }
+        };
+        checked.map_err(Finding::Blocking)
     }
 
     fn check_value(&self, value: Option<usize>, known: &[usize], at: u64) -> Result<(), String> {
@@ -408,6 +487,6 @@ impl Judge<'_> {
             !read.messages.contains(it) && !all[**it].may_be_deleted && !may_be_evicted(**it)
         };
         let lost = known.iter().find(is_lost).map(|it| self.describe(*it));
-        lost.map_or(Ok(()), |lost| Err(format!("recovered without {lost}")))
+        lost.map_or(Ok(()), |lost| Err(format!("{lost} is missing")))
     }
 }

@@ -71,6 +71,10 @@ pub(super) struct HistoryPlan {
     pub(super) zones: usize,
     pub(super) latency_max: Duration,
     pub(super) has_disks: bool,
+    /// So many of the last nodes have no disk nevertheless.
+    pub(super) diskless: usize,
+    /// `cluster.expect`.
+    pub(super) expect: usize,
     pub(super) has_clock_steps: bool,
     pub(super) has_small_mailboxes: bool,
     pub(super) has_small_limit: bool,
@@ -159,12 +163,41 @@ impl HistoryPlan {
         plan
     }
 
-    /// A plan without faults, whose packets all take the same time.
-    pub(super) fn of_scenario(nodes: usize, has_disks: bool) -> Self {
-        let latency_max = Duration::from_millis(1);
-        let mut plan = Self { nodes, zones: 1, latency_max, has_disks, ..Self::default() };
-        plan.add_topics(0, true);
-        plan
+    /// A plan without faults, whose packets all take the same time. `words` are the first step of a
+    /// scenario.
+    pub(super) fn of_scenario(words: &[&str]) -> Option<Self> {
+        let ["nodes", nodes, ref rest @ ..] = *words else { return None };
+        let (nodes, latency_max, mut rest) = (nodes.parse().ok()?, Duration::from_millis(1), rest);
+        let mut plan = Self { nodes, zones: 1, latency_max, ..Self::default() };
+        let mut is_busy = true;
+        while !rest.is_empty() {
+            rest = match rest {
+                ["with", "disks", rest @ ..] => {
+                    plan.has_disks = true;
+                    rest
+                }
+                ["with", disks, "disks", rest @ ..] => {
+                    (plan.has_disks, plan.diskless) =
+                        (true, nodes.checked_sub(disks.parse().ok()?)?);
+                    rest
+                }
+                ["in", zones, "zones", rest @ ..] => {
+                    plan.zones = zones.parse().ok()?;
+                    rest
+                }
+                ["expecting", expect, rest @ ..] => {
+                    plan.expect = expect.parse().ok()?;
+                    rest
+                }
+                ["for", "values", rest @ ..] => {
+                    is_busy = false;
+                    rest
+                }
+                _ => return None,
+            };
+        }
+        plan.add_topics(0, is_busy);
+        Some(plan)
     }
 
     fn add_topics(&mut self, values: usize, is_busy: bool) {

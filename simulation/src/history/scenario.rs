@@ -1,14 +1,17 @@
 //! Runs explicit steps on topics with history. Unlike a seed, they mean the same in each commit.
 //!
 //! Each line has one step. The first one is `nodes 3`, or `nodes 3 with disks` for stored topics.
-//! Nodes are `n0`, `n1` and so on, and each one's keeper is the next. The rule of `log:0` keeps all
-//! messages, and `price:0` has `latest`.
+//! It can also have `with 2 disks`, `in 2 zones` and `expecting 5`. Nodes are `n0`, `n1` and so on,
+//! and each one's keeper is the next. The rule of `log:0` keeps all messages, `unstored:0` is never
+//! stored, and `price:0` has `latest`. With `for values`, only the prices have rules, so the nodes
+//! forget a start after two minutes.
 //!
 //! | Step | Meaning |
 //! | --- | --- |
 //! | `publish NODE TOPIC TEXT [KEY]` | The message must be confirmed, or be a repeat. |
 //! | `send NODE TOPIC TEXT [KEY]` | Publishes without waiting. |
 //! | `delete NODE TOPIC TEXT` | Repeats the deletion until no node is missing. |
+//! | `purge NODE COUNT` | Deletes the messages of so many other topics. |
 //! | `join CLIENT NODE TOPIC` | Sends the client's position if it has one, and awaits the reply. |
 //! | `leave CLIENT` | The client keeps its position. |
 //! | `expect CLIENT EVENT...` | Waits until the client has exactly these texts and `!REASON`s. |
@@ -19,10 +22,15 @@
 //! | `cut NODE`, `heal NODE` | The node reaches only its clients. |
 //! | `freeze NODE`, `thaw NODE` | The node's process stops. |
 //! | `stall NODE` | The node's disk writes nothing until the next start. |
+//! | `wipe NODE`, `damage NODE` | The disk loses all rows, or those with messages become invalid. |
+//! | `snapshot NODE`, `rewind NODE` | Saves the disk's rows, or returns to them. |
 //! | `kill NODE`, `drain NODE`, `start NODE` | The process ends or begins. |
 //! | `signal NODE` | The node begins to drain. |
 //! | `recover NODES` | Waits until so many nodes are connected, and have their copies. |
 //! | `wait MILLISECONDS` | Lets simulated time pass. |
+//! | `probe` | Each running node takes publishes and reads, and has a subscriber. |
+//! | `meet` | Ends all troubles, and judges what the probes have seen. |
+//! | `reports COUNT` | The probes have received exactly so many reports of a loss. |
 //!
 //! A step for one node also accepts several.
 
@@ -34,7 +42,7 @@ use std::time::Duration;
 
 use cluster_tests::client::{Positions, reason_name};
 use futures_util::FutureExt as _;
-use futures_util::future::RemoteHandle;
+use futures_util::future::{RemoteHandle, join_all};
 use tokio::time::sleep;
 use waxwing_proto::v1::event::Kind as EventKind;
 use waxwing_proto::v1::{
@@ -43,6 +51,7 @@ use waxwing_proto::v1::{
 
 use super::clients::{ANSWERED_WITHIN, Clients};
 use super::plan::HistoryPlan;
+use super::probes::Probes;
 use super::{CHECK_INTERVAL, DONE_WITHIN, Simulation};
 use crate::host::DrainState;
 
@@ -50,6 +59,7 @@ use crate::host::DrainState;
 const QUIET: Duration = Duration::from_secs(5);
 /// Long enough for the packets of a step to arrive.
 const STEP_TIME: Duration = Duration::from_millis(20);
+const PURGED_AT_ONCE: usize = 100;
 
 /// What a client keeps over its connections.
 #[derive(Default)]
@@ -66,24 +76,26 @@ struct Scenario {
     clients: BTreeMap<String, Rc<RefCell<Client>>>,
     /// The id of each published text.
     ids: BTreeMap<String, String>,
+    probes: Probes,
 }
 
-/// Returns the first step that does not hold.
-pub(crate) fn run(steps: &str) -> turmoil::Result {
+/// Fails with the first step that does not hold. Returns the counted findings of `meet`.
+pub(crate) fn run(steps: &str) -> turmoil::Result<Vec<String>> {
     let mut lines = steps.lines().map(str::trim).filter(|line| !line.is_empty());
-    let first = lines.next().and_then(|line| line.strip_prefix("nodes "));
-    let first = first.ok_or("the first step must be `nodes 3` or `nodes 3 with disks`")?;
-    let nodes = first.trim_end_matches(" with disks");
-    let plan = HistoryPlan::of_scenario(nodes.parse()?, nodes != first);
+    let first = Vec::from_iter(lines.next().unwrap_or_default().split_whitespace());
+    let plan = HistoryPlan::of_scenario(&first);
+    let plan = plan.ok_or("the first step must be like `nodes 3` or `nodes 3 with disks`")?;
+    let nodes = plan.nodes;
     let mut simulation = Simulation::build(plan, 0)?;
-    simulation.until_recovered(nodes.parse()?)?;
-    let mut scenario = Scenario { simulation, clients: BTreeMap::new(), ids: BTreeMap::new() };
+    simulation.until_recovered(nodes)?;
+    let (clients, ids, probes) = Default::default();
+    let mut scenario = Scenario { simulation, clients, ids, probes };
     for (index, line) in lines.enumerate() {
         let stepped = scenario.step(&Vec::from_iter(line.split_whitespace()));
         stepped.map_err(|error| format!("step {}, `{line}`: {error}", index + 2))?;
         scenario.simulation.cluster.run_for(STEP_TIME)?;
     }
-    Ok(())
+    Ok(scenario.probes.counted)
 }
 
 fn texts(batch: &Batch) -> impl Iterator<Item = String> {
@@ -108,6 +120,12 @@ impl Scenario {
                 self.publish(self.node(node)?, request, verb == "publish")
             }
             ["delete", node, topic, text] => self.delete(self.node(node)?, topic, text),
+            ["purge", node, count] => self.purge(self.node(node)?, count.parse()?),
+            ["probe"] => self.probes.probe(&mut self.simulation),
+            ["meet"] => self.probes.meet(&mut self.simulation),
+            ["reports", count] => {
+                compare(&[Probes::reports(&self.simulation).to_string()], &[count])
+            }
             ["join", client, node, topic] => self.join(client, self.node(node)?, topic),
             ["leave", client] => {
                 self.client(client)?.borrow_mut().stream = None;
@@ -137,11 +155,16 @@ impl Scenario {
             }
             ["recover", nodes] => {
                 self.simulation.cluster.run_for(CHECK_INTERVAL)?;
-                self.simulation.until_recovered(nodes.parse()?)
+                self.simulation.until_recovered(nodes.parse()?)?;
+                self.probes.note_recovery(&mut self.simulation);
+                Ok(())
             }
             ["wait", ms] => self.simulation.cluster.run_for(Duration::from_millis(ms.parse()?)),
             [verb, ref nodes @ ..] if !nodes.is_empty() => {
-                nodes.iter().try_for_each(|node| self.change_node(verb, self.node(node)?))
+                let nodes: Vec<_> =
+                    nodes.iter().map(|it| self.node(it)).collect::<Result<_, _>>()?;
+                self.probes.note(&mut self.simulation, verb, &nodes);
+                nodes.into_iter().try_for_each(|node| self.change_node(verb, node))
             }
             _ => Err("unknown step".into()),
         }
@@ -152,10 +175,6 @@ impl Scenario {
         match verb {
             "cut" | "heal" => cluster.set_isolated(node, verb == "cut"),
             "freeze" | "thaw" => cluster.set_frozen(node, verb == "freeze"),
-            "stall" => {
-                let disk = disks.get(node).ok_or("begin with `nodes 3 with disks`")?;
-                disk.is_stalled.store(true, Ordering::Relaxed);
-            }
             "kill" => cluster.kill(node),
             "signal" => cluster.request_end(node, DrainState::Requested),
             "drain" => cluster.drain(node, DONE_WITHIN)?,
@@ -164,7 +183,8 @@ impl Scenario {
                 clients.disconnect();
                 cluster.start(node);
             }
-            _ => return Err("unknown step".into()),
+            _ if disks.get(node).is_some_and(|disk| disk.change(verb)) => {}
+            _ => return Err("unknown step, or the node has no disk".into()),
         }
         Ok(())
     }
@@ -222,6 +242,26 @@ impl Scenario {
                 sleep(CHECK_INTERVAL).await;
             }
         })
+    }
+
+    fn purge(&mut self, node: usize, count: usize) -> turmoil::Result {
+        self.probes.note(&mut self.simulation, "purge", &[node]);
+        for numbers in Vec::from_iter(0..count).chunks(PURGED_AT_ONCE) {
+            let (clients, numbers) = (self.simulation.clients.clone(), numbers.to_vec());
+            self.answer(async move {
+                let delete = async |number: &usize| {
+                    let request = DeleteHistoryRequest {
+                        topic: format!("other:{number}"),
+                        ..Default::default()
+                    };
+                    clients
+                        .call(node, ANSWERED_WITHIN, async |it| it.delete_history(request).await)
+                        .await
+                };
+                join_all(numbers.iter().map(delete)).await.into_iter().collect::<Option<Vec<_>>>()
+            })?;
+        }
+        Ok(())
     }
 
     fn read(&mut self, node: usize, topic: &str) -> turmoil::Result<Vec<String>> {

@@ -30,6 +30,7 @@ fn expect_no_violation(seed: u64, flags: &[&str]) -> Value {
     let verdict = verdict(seed, flags);
     let repeat = format!("cargo xtask sim run {seed} --log {}", flags.join(" "));
     assert_eq!(verdict["violations"], json!([]), "repeat it: {repeat}");
+    assert_eq!(verdict["counted"], json!([]), "repeat it: {repeat}");
     // Simulations with history have no presences. Those from tabs on need no messages.
     let is_enough = |figure: &str| verdict[figure].as_u64() > Some(100);
     assert!(seed >= 4_000_000 || is_enough("delivered"), "too few messages: {verdict}");
