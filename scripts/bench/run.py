@@ -121,7 +121,7 @@ def command_line() -> argparse.ArgumentParser:
     add("jobs", jobs.measure, jobs.PARTS, **sizes, seconds=1.5, rounds=3)
     sizes = {"events": 30_000, "topics": 1_000, "senders": 100}
     add("state", state.measure, state.PARTS, **sizes, seconds=3.0, rounds=3)
-    add("stored", stored.measure, stored.PARTS, senders=64, seconds=3.0, rounds=3)
+    add("stored", stored.measure, stored.PARTS, nodes=1, senders=64, seconds=3.0, rounds=3)
     add("changes", changes.measure, changes.PARTS, users=1_000, rows=500, samples=100, rounds=5)
     add("cost", cost.compare_builds, rate=100_000, seconds=3.0, rounds=9).add_argument(
         "before", metavar="BEFORE", type=Path, help="the program before the change"

@@ -18,7 +18,7 @@ from statistics import median, quantiles
 from typing import NamedTuple
 from urllib.request import Request, urlopen
 
-from nodes import Failed, Node, free_base, run, temporary_nodes
+from nodes import Failed, Node, free_base, run, start_linked, temporary_nodes
 
 from measurements.compare import PROGRAMS, Rounds, cells, installed
 from measurements.report import Report, progress, shown
@@ -57,31 +57,33 @@ class Target(NamedTuple):
 
 
 @contextmanager
-def storing_node(program: Path, *flags: str) -> Iterator[tuple[Node, str]]:
-    """A node, and the key of its app."""
-    with temporary_nodes(1) as (node,):
-        app, secret = node.folder / "waxwing.app.toml", node.folder / "cluster.secret"
+def storing_nodes(program: Path, count: int, *flags: str) -> Iterator[tuple[list[Node], str]]:
+    """Linked nodes, and the key of their app."""
+    with temporary_nodes(count) as nodes:
+        app, secret = nodes[0].folder / "waxwing.app.toml", nodes[0].folder / "cluster.secret"
         app.write_text(APP)
         secret.touch(0o600)
         secret.write_text(secrets.token_urlsafe(32))
-        node.key, key = derived_keys(secret.read_text(), "shop")
-        node.start(program, "--app-file", app, "--secret-file", secret, "--log-level=warn", *flags)
-        node.wait_ready()
-        wait_started([node])
-        yield node, key
+        for node in nodes:
+            node.key, key = derived_keys(secret.read_text(), "shop")
+        files = ("--app-file", app, "--secret-file", secret)
+        start_linked(program, nodes, *files, "--log-level=warn", *flags)
+        wait_started(nodes)
+        yield nodes, key
 
 
-def waxwing(stack: ExitStack, program: Path, count: int) -> Target:
-    node, key = stack.enter_context(storing_node(program))
+def waxwing(stack: ExitStack, program: Path, count: int, size: int) -> Target:
+    nodes, key = stack.enter_context(storing_nodes(program, size))
     senders = []
     for at in range(count):
+        node = nodes[at % size]
         head = (
             f"POST /v1/topics/room:{at}/publish?confirm=cluster HTTP/1.1\r\nhost: {node.http}\r\n"
         )
         head += f"authorization: Bearer {key}\r\ncontent-length: {len(BODY)}\r\n"
         connection = stack.enter_context(connect(port_of(node.http)))
         senders.append((connection, f"{head}\r\n{BODY}".encode()))
-    return Target([node.pid], senders, rb"}\s*\Z", STORED)
+    return Target([node.pid for node in nodes], senders, rb"}\s*\Z", STORED)
 
 
 def can_nats_sync() -> bool:
@@ -155,10 +157,12 @@ def publish(target: Target, seconds: float) -> list[float]:
     return durations
 
 
-def turn(program: Path, system: str, senders: int, seconds: float) -> dict[str, float]:
-    start = {"waxwing": waxwing, "nats": nats, "redis": redis}[system]
+def turn(program: Path, system: str, nodes: int, senders: int, seconds: float) -> dict[str, float]:
     with ExitStack() as stack:
-        target = start(stack, Path(PROGRAMS.get(system, program)), senders)
+        if system == "waxwing":
+            target = waxwing(stack, program, senders, nodes)
+        else:
+            target = {"nats": nats, "redis": redis}[system](stack, Path(PROGRAMS[system]), senders)
         publish(target, WARM_UP_S)
         meter, before = Meter(target.pids), time.process_time()
         durations = publish(target, seconds)
@@ -197,7 +201,7 @@ def fill(node: Node, key: str) -> float:
 def measure_start(program: Path, report: Report, end: signal.Signals, rounds: int) -> None:
     name = "an orderly stop" if end == signal.SIGTERM else "a kill"
     # One namespace may use all of the default `limits.history`.
-    with storing_node(program, "--limits-namespace-history=256MiB") as (node, key):
+    with storing_nodes(program, 1, "--limits-namespace-history=256MiB") as ((node,), key):
         full, times = fill(node, key), []
         report.figure(f"history before {name}", full, "MiB")
         report.figure("history.redb", (node.data / "history.redb").stat().st_size / 2**20, "MiB")
@@ -215,7 +219,7 @@ def measure_start(program: Path, report: Report, end: signal.Signals, rounds: in
 
 
 def compare(
-    program: Path, report: Report, systems: list[str], senders: int, seconds: float, rounds: int
+    program: Path, report: Report, systems: list[str], nodes: int, senders: int, seconds: float, rounds: int
 ) -> None:
     names = list(systems)
     if "nats" in systems and not can_nats_sync():
@@ -226,7 +230,7 @@ def compare(
         first = number % len(systems)
         for system in systems[first:] + systems[:first]:
             with report.attempt(what := f"round {number + 1}, {system}"):
-                figures = turn(program, system, senders, seconds)
+                figures = turn(program, system, nodes, senders, seconds)
                 progress(f"{what}: {', '.join(shown(figures[it], it) for it in figures)}")
                 for figure, value in figures.items():
                     rows[figure][system][number] = value
@@ -238,22 +242,23 @@ def compare(
 
 
 def measure(
-    program: Path, report: Report, only: Sequence[str], senders: int, seconds: float, rounds: int
+    program: Path, report: Report, only: Sequence[str], nodes: int, senders: int, seconds: float, rounds: int
 ) -> None:
     """Stored publishes beside NATS JetStream and Redis Streams, and the start with a full store.
 
     Each sender has a connection and a topic, sends 128 bytes, and waits for the answer. NATS has
     one stream in files with `sync_interval: always`, and Redis has `appendfsync always`. TMPDIR
     chooses the disk. The table has medians, and the ratios of the first system to the others. The
-    generator limits a rate if `generator cores` is near 1.
+    generator limits a rate if `generator cores` is near 1. `--nodes` is the size of Waxwing's
+    cluster. The other systems have one server.
 
     `start` fills the default `limits.history` through 1,000 topics, and measures the time until the
     node is ready again. The store's file is in the page cache.
     """
-    if min(senders, seconds, rounds) <= 0:
-        raise Failed("give --senders, --seconds and --rounds more than 0")
+    if min(nodes, senders, seconds, rounds) <= 0:
+        raise Failed("give --nodes, --senders, --seconds and --rounds more than 0")
     if systems := installed(program, report, [it for it in only if it in SYSTEMS]):
-        compare(program, report, systems, senders, seconds, rounds)
+        compare(program, report, systems, nodes, senders, seconds, rounds)
     if "start" in only:
         for end in (signal.SIGTERM, signal.SIGKILL):
             with report.attempt(f"the start after {end.name}"):
