@@ -15,6 +15,7 @@ Simulates clusters. Complete nodes run in one thread, with a simulated network a
 Usage: cargo xtask sim [sweep [FROM [COUNT]]] [--jobs N] [--json FILE]  default: 200 seeds from 0
        cargo xtask sim run SEED [--log] [--history FILE]                repeats one simulation
        cargo xtask sim scenario STEPS [--log]                           runs explicit steps
+       cargo xtask sim orders [DEPTH] [--jobs N]                        each short order of troubles
        cargo xtask sim find BUG [FROM [COUNT]]                          finds an injected bug
 
   --dev  use the build of the tests. The default build takes minutes, and runs ten times as fast

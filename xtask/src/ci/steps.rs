@@ -126,6 +126,12 @@ pub(crate) const STEPS: &[CiStep] = &[
         .when(When::Sweep)
         .needs(&["optimized-simulation"])
         .last(),
+    step("orders", "each order of up to five troubles, on stored history", || {
+        program(target(OPTIMIZED_SIMULATION)).args(["orders", "5"]).run()
+    })
+    .when(When::Never)
+    .needs(&["optimized-simulation"])
+    .last(),
     step("oldest-rust", "build with the oldest supported Rust", oldest_rust)
         .when(When::Never)
         .last(),
