@@ -16,7 +16,7 @@ use waxwing_pubsub::history::{Log, LogPart, Since, Start};
 use super::codec::{self, Call, HeardStart, Read, Reply};
 use super::ends::TOPICS_MAX;
 use crate::HistoryService;
-use crate::peers::is_healthy;
+use crate::peers::{is_healthy, is_live};
 
 /// Approximate size of a `LogPart` without batches.
 const PART_OVERHEAD: usize = 100;
@@ -44,6 +44,16 @@ impl PeerCalls for HistoryCaller {
     }
 }
 
+/// Whether an answer waits until this node's store has its copies and its roster.
+#[derive(Debug, Clone, Copy)]
+enum Write {
+    None,
+    /// For a moment.
+    Wanted,
+    /// The call is refused if the write takes too long.
+    Required,
+}
+
 /// Answers calls of other members. The reference is weak, because the links keep the handler.
 #[derive(Debug)]
 pub(super) struct HistoryCallHandler(pub(super) Weak<HistoryService>);
@@ -63,11 +73,13 @@ impl CallHandler for HistoryCallHandler {
             };
             let is_deletion = matches!(call, Call::Delete(..));
             let is_prepared = !is_deletion || service.before_deletion().await;
-            let is_new = matches!(&call, Call::Counts { start, counting }
-                if service.listed_generation(*start) < counting.generation);
+            let write = service.write_for(&from, &call);
             let reply = service.answer_call(&from, call);
-            if is_new {
-                service.store_roster().await;
+            match write {
+                Write::None => {}
+                Write::Wanted => service.store_roster().await,
+                Write::Required if service.storing.flush().await => {}
+                Write::Required => return refused("the store does not have the copy".into()),
             }
             if is_deletion && !(service.deletions_are_durable().await && is_prepared) {
                 return refused(
@@ -80,6 +92,24 @@ impl CallHandler for HistoryCallHandler {
 }
 
 impl HistoryService {
+    fn write_for(&self, from: &NodeName, call: &Call) -> Write {
+        let copies = || self.registry.history().copies.lock();
+        match call {
+            Call::Counts { start, counting }
+                if copies().generation(*start) < counting.generation =>
+            {
+                Write::Wanted
+            }
+            // See `until_keeper_has_stored`.
+            Call::Counts { counting, .. } if *counting.keeper == *self.node => Write::Required,
+            // The caller may have started again. It then leaves its log to this node.
+            Call::Notes if copies().held().any(|copy| *copy.node == *from.as_str()) => {
+                Write::Wanted
+            }
+            _ => Write::None,
+        }
+    }
+
     /// Calls a member. A refusal is an error too. The caller limits the time.
     pub(super) async fn call_peer(&self, peer: &NodeName, call: &Call) -> Result<Reply, CallError> {
         self.call_encoded(peer, codec::call(call, self.clock.now())).await
@@ -92,7 +122,7 @@ impl HistoryService {
         call: &Call,
     ) -> Result<Reply, CallError> {
         let call = tokio::time::timeout(TRANSFER_MAX, self.call_peer(peer, call));
-        let reply = self.while_member(peer, |member| member.state.is_live(), call).await;
+        let reply = self.while_member(peer, is_live, call).await;
         reply.and_then(Result::ok).unwrap_or_else(|| Err(too_late()))
     }
 
@@ -141,15 +171,7 @@ impl HistoryService {
         call: &Call,
         wait: Duration,
     ) -> Vec<(NodeName, Result<Reply, CallError>)> {
-        self.call_awaited(call, wait, |member| member.state.is_live()).await
-    }
-
-    /// Like `call_all`, for a client's request. A slow peer has no answer, and gets no call.
-    pub(super) async fn call_healthy(
-        &self,
-        call: &Call,
-    ) -> Vec<(NodeName, Result<Reply, CallError>)> {
-        self.call_awaited(call, TRANSFER_MAX, is_healthy).await
+        self.call_awaited(call, wait, is_live).await
     }
 
     pub(super) async fn call_awaited(
@@ -177,8 +199,11 @@ impl HistoryService {
         self.clear_if_forgotten();
         let history = self.registry.history();
         match call {
-            Call::Append { start, after: None, offer, .. } => {
-                let upto = history.copies.lock().upto(start);
+            Call::Append { start, node, after: None, offer, .. } => {
+                let upto = match self.sender(from, start, &node) {
+                    Sender::Origin => history.copies.lock().upto_for_origin(start),
+                    Sender::Holder => history.copies.lock().upto(start),
+                };
                 let is_full = |offer| !self.with_budget(|mut budget| budget.has_room(offer));
                 if upto.is_none() && offer.is_some_and(is_full) {
                     Reply::Full
@@ -203,12 +228,13 @@ impl HistoryService {
                     (Part { after, items, generation, ended_at }, self.membership.members());
                 let notes = (sender == Sender::Holder).then(|| self.storing.notes.lock());
                 let mut copies = history.copies.lock();
-                let end = |all: &Copies| Some((all.log(start)?.0.upto(), all.generation(start)));
-                let former_end = end(&copies);
+                let ends =
+                    |all: &Copies| (all.counting_end(start), all.log(start).map(|it| it.0.upto()));
+                let former @ (former_end, _) = ends(&copies);
                 let appended = copies.append(start, &node, sender, part, &rules);
                 if let Some(notes) = notes {
                     // The holder may have been stopped during a deletion.
-                    if end(&copies) != former_end
+                    if ends(&copies) != former
                         && let Some(log) = copies.log_mut(start)
                         && let Some(first) = log.lowest_stamp()
                     {

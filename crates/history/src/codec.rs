@@ -279,7 +279,8 @@ pub(super) fn reply(reply: &Reply) -> Bytes {
         Reply::Append(upto) => Kind::Copy(pb::CopyState { upto: *upto, is_full: false }),
         Reply::Full => Kind::Copy(pb::CopyState { upto: None, is_full: true }),
         Reply::Counts => Kind::Heard(pb::CountsHeard {}),
-        Reply::Tail(Tail { heard, generation, topics }) => Kind::Tails(pb::LogTails {
+        Reply::Tail(Tail { heard, generation, topics, is_restored }) => Kind::Tails(pb::LogTails {
+            is_restored: *is_restored,
             heard: *heard,
             generation: *generation,
             topics: topics.topics.iter().map(to_kept_topic).collect(),
@@ -335,11 +336,11 @@ pub(super) fn parse_reply(bytes: Bytes, hasher: &TopicHasher) -> Result<Reply, C
         Kind::Copy(pb::CopyState { is_full: true, .. }) => Reply::Full,
         Kind::Copy(pb::CopyState { upto, .. }) => Reply::Append(upto),
         Kind::Heard(pb::CountsHeard {}) => Reply::Counts,
-        Kind::Tails(pb::LogTails { heard, generation, topics, upto, more, floor }) => {
+        Kind::Tails(pb::LogTails { heard, generation, topics, upto, more, floor, is_restored }) => {
             let topics = topics.into_iter().map(|topic| parse_kept_topic(&topic, hasher));
             let topics = topics.collect::<Result<_, _>>()?;
             let topics = NewerTopics { topics, upto, more, floor };
-            Reply::Tail(Tail { heard, generation, topics })
+            Reply::Tail(Tail { heard, generation, topics, is_restored })
         }
         Kind::Parts(pb::LogParts { topics, heard }) => {
             let parts = |topic: pb::TopicParts| -> Result<Vec<LogPart>, CodecError> {

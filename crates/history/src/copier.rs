@@ -78,7 +78,8 @@ impl HistoryService {
     async fn copy_own_log(&self) {
         let copier = &self.copier;
         let (mut members, mut ticks) = (self.membership.watch(), self.clock.ticks(UPKEEP_INTERVAL));
-        let mut plan = CopyPlan::new(copier.generation.load(Ordering::Relaxed));
+        // A keeper stores its copy with the generation before, so the first copy needs one too.
+        let mut plan = CopyPlan::new(copier.generation.load(Ordering::Relaxed).max(1));
         let (mut failures, mut is_check_due) = (KeeperFailures::default(), false);
         let mut successor_bytes = SUCCESSOR_BYTES_MIN;
         loop {

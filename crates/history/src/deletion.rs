@@ -2,7 +2,7 @@
 //!
 //! Each live node deletes from its own log, and from copies of starts that are not live. A deletion
 //! is an entry of the log, so the copies of live starts follow in order. A node answers when its
-//! keeper has followed. So the messages don't come back if the node then dies.
+//! keeper and the keeper's store have followed. So the messages don't come back if the node then dies.
 //!
 //! If one message with a key is deleted, a second round takes the key to all nodes. They delete its
 //! repeats, and publish no further one.
@@ -103,14 +103,18 @@ impl HistoryService {
             return true;
         }
         let upto = history.own.lock().upto();
-        let copied = tokio::time::timeout(self.copy_limit(), history.acks.acknowledged(upto));
+        let is_on_disks = !self.storing.topics().is_empty() && !self.storing.is_shared();
+        let copied = async {
+            let copied = tokio::time::timeout(self.copy_limit(), history.acks.acknowledged(upto));
+            copied.await == Ok(true) && (!is_on_disks || self.until_keeper_has_stored().await)
+        };
         let (copied, is_stored) = tokio::join!(copied, self.storing.flush());
         // A node can be without a keeper while its former one drains. The former keeper's copy
         // no longer receives the log's changes.
         let members = self.membership.members();
         let has_no_copy = history.acks.get() == SecondCopy::Alone
             && members.live_peers().all(|it| it.state == MemberState::Joining);
-        is_stored && (copied.unwrap_or_default() || has_no_copy)
+        is_stored && (copied || has_no_copy)
     }
 
     /// Members that are silent, and may come back with their logs. Also nodes that have just ended:

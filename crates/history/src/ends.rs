@@ -13,6 +13,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -41,8 +42,8 @@ enum CopyLookup {
     By(NodeName, Tail),
     /// No copy has ever counted, so no message was confirmed.
     Never,
-    /// The copy that counts is gone too.
-    Lost,
+    /// The copy that counts is gone too. Outdated ones go up to this number.
+    Lost(u64),
     /// A node has not answered.
     Unknown,
 }
@@ -54,6 +55,10 @@ impl HistoryService {
         let ends = self.registry.history().progress.lock().unread_ends(&live);
         let is_unread = |start: &Start| ends.iter().any(|end| end.start == *start && !end.is_live);
         self.subscribers.missing_ends.lock().retain(is_unread);
+        if ends.iter().any(|end| end.is_late) {
+            // A position from after this call shows that its client may have later messages.
+            self.close_ended_copies();
+        }
         join_all(ends.iter().map(|end| self.read_end(end, &live))).await;
         ends.iter().any(|end| end.is_live)
     }
@@ -75,12 +80,12 @@ impl HistoryService {
         } else {
             let found = match self.find_copy(end.start, end.upto).await {
                 // The copy may have moved to another node during the search.
-                CopyLookup::Lost => self.find_copy(end.start, end.upto).await,
+                CopyLookup::Lost(_) => self.find_copy(end.start, end.upto).await,
                 found => found,
             };
             // A live node has started again.
             let is_gone = || live.contains(&end.node) || self.links().is_gone(&end.node);
-            if matches!(found, CopyLookup::Lost) && !is_gone() {
+            if matches!(found, CopyLookup::Lost(_)) && !is_gone() {
                 self.subscribers.missing_ends.lock().insert(end.start);
                 return;
             }
@@ -90,10 +95,10 @@ impl HistoryService {
             match found {
                 CopyLookup::By(holder, tail) => self.catch_up_from(&holder, end, tail).await,
                 CopyLookup::Never => Some(0),
-                CopyLookup::Lost => {
+                CopyLookup::Lost(upto) => {
                     self.set_missing(end.start, &end.node, 1, self.clock.now());
                     self.links().report_lost_history(&lost(end, GapReason::MemberLost));
-                    Some(end.upto)
+                    Some(upto)
                 }
                 CopyLookup::Unknown => None,
             }
@@ -101,6 +106,7 @@ impl HistoryService {
         if let Some(upto) = upto {
             let mut progress = self.registry.history().progress.lock();
             progress.end_is_read(end, upto, self.clock.now());
+            self.subscribers.needs_marks.fetch_or(end.is_late, Ordering::Relaxed);
         }
     }
 
@@ -120,7 +126,7 @@ impl HistoryService {
                 let asked = self.ask_for_copy(holder, end.start, &end.node);
                 tokio::time::timeout(self.answer_limit(), asked).await.ok()?.ok()??
             }
-            CopyLookup::Never | CopyLookup::Lost => 0,
+            CopyLookup::Never | CopyLookup::Lost(_) => 0,
             CopyLookup::Unknown => return None,
         };
         self.registry.lose_keys_after(end.start, copied);
@@ -173,12 +179,13 @@ impl HistoryService {
             }
         }
         let heard = tails.iter().map(|(_, tail)| tail.heard).max().unwrap_or_default();
+        let longest = tails.iter().map(|(_, tail)| tail.topics.upto).fold(after, u64::max);
         match tails.into_iter().max_by_key(|(_, tail)| (tail.generation, tail.topics.upto)) {
             _ if heard == 0 && has_all => CopyLookup::Never,
             Some((node, tail)) if tail.generation >= Some(heard.max(1)) => {
                 CopyLookup::By(node, tail)
             }
-            _ if has_all => CopyLookup::Lost,
+            _ if has_all => CopyLookup::Lost(longest),
             _ => CopyLookup::Unknown,
         }
     }
@@ -187,7 +194,11 @@ impl HistoryService {
     /// node with the log. Returns up to which number the log goes.
     async fn catch_up_from(&self, node: &NodeName, end: &UnreadEnd, mut tail: Tail) -> Option<u64> {
         let mut budget = YieldBudget::new(self.clock);
-        let (mut after, mut is_reported) = (end.upto, false);
+        if tail.is_restored {
+            self.links().report_unstored_history(&lost(end, GapReason::MemberLost));
+        }
+        // The floor of a late start can be from before all subscriptions.
+        let (mut after, mut is_reported) = (end.upto, end.is_late);
         loop {
             let NewerTopics { topics, upto, more, floor } = tail.topics;
             if floor > end.upto && !is_reported {

@@ -173,7 +173,7 @@ impl HistoryService {
         deadlines: Deadlines,
     ) -> Vec<TopicStart> {
         let mut page = Page::new(mailbox);
-        let room = page.room;
+        let (room, unwitnessed) = (page.room, self.unwitnessed_loss());
         let reads = joins.into_iter().map(|join| async move {
             let hole = OpenHole::begin(self, mailbox, &join.topic, join.number);
             let missed = match (&hole, &join.since) {
@@ -193,7 +193,9 @@ impl HistoryService {
         let mut starts = Vec::new();
         for (join, hole, missed) in join_all(reads).await {
             let unsure = (!is_settled).then_some(Loss::NoAnswer);
+            // Only a client that returns learns of these doubts. A mailbox reads again for others.
             let doubt = unsure.or_else(|| self.unlinked_loss(&join.topic, &join.has()));
+            let doubt = doubt.filter(|_| join.is_return).or(unwitnessed);
             let (start, fill) =
                 answer(join, hole.as_ref().map(|it| &it.hole), &missed, doubt, &mut page);
             if let Some((hole, fill)) = hole.zip(fill) {

@@ -31,7 +31,8 @@
 //! - `catch_up`: does the same for subscribers after a loss, and after a slow phase.
 //! - `fill`: puts the messages into mailboxes, for `joins` and `catch_up`.
 //! - `ends`: finds the last messages of nodes that are gone.
-//! - `learning`: finds the logs of other nodes after this node has started.
+//! - `learning`: finds the starts that this node has missed.
+//! - `witnesses`: decides whether this node has met enough nodes to prove a read complete.
 //! - `upkeep`: ages, limits and marks.
 //! - `latest`: announces the values of topics with `latest`.
 //! - `value_keys`: looks up their idempotency keys.
@@ -64,6 +65,7 @@ mod summaries;
 mod tests;
 mod upkeep;
 mod value_keys;
+mod witnesses;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -71,7 +73,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, OnceCell, watch};
+use tokio::sync::{Notify, watch};
 use waxwing_base::history_rules::HistoryRules;
 use waxwing_base::types::{NodeName, Time, TopicHasher};
 use waxwing_config::limits::LimitsHandle;
@@ -133,6 +135,8 @@ pub struct HistoryService {
     latest: latest::LatestAnnouncements,
     expected_keys: value_keys::KeyIndex,
     subscribers: Subscribers,
+    learning: learning::Learning,
+    witnesses: witnesses::Witnesses,
     outcomes: report::Outcomes,
     rules_age: upkeep::RulesAge,
     /// See `set_memory_limit`.
@@ -152,8 +156,6 @@ struct Subscribers {
     live: Mutex<BTreeSet<Arc<str>>>,
     /// Set when positions have gained a start, so that all subscribers need a mark.
     needs_marks: AtomicBool,
-    /// Set once this node follows the logs of all members. See `learn_ended_starts`.
-    learned: OnceCell<()>,
     /// Lets clients that return at the same time wait together. See `settled`.
     settling: SharedRun<bool>,
     /// Starts whose node and copy are both silent. Joins don't wait for their ends.
@@ -190,6 +192,8 @@ impl HistoryService {
             latest: latest::LatestAnnouncements::default(),
             expected_keys: value_keys::KeyIndex::default(),
             subscribers: Subscribers::default(),
+            learning: learning::Learning::new(clock.now()),
+            witnesses: witnesses::Witnesses::default(),
             outcomes: report::Outcomes::default(),
             rules_age: upkeep::RulesAge::default(),
             memory_limit: AtomicU64::new(u64::MAX),

@@ -37,6 +37,8 @@ pub trait Links: Send + Sync {
     fn mailboxes(&self) -> Vec<Arc<Mailbox>>;
     /// Reports a gap to the subscribers of topics with history.
     fn report_lost_history(&self, gap: &Gap);
+    /// The same, only for topics without `store`.
+    fn report_unstored_history(&self, gap: &Gap);
     /// Reports a gap to all subscribers. With `has_stored`, stored topics have none.
     fn report_unlinked(&self, has_stored: bool);
     /// Reports a gap to the members of groups that take the topic.
@@ -57,6 +59,10 @@ pub(crate) struct Absences {
     cut_off: Option<Time>,
     /// When one of several members last returned.
     returned: Option<Time>,
+}
+
+pub(super) fn is_live(member: &Member) -> bool {
+    member.state.is_live()
 }
 
 /// Whether requests wait for the member.

@@ -156,7 +156,10 @@ impl HistoryService {
             while !groups.is_empty() {
                 let next: Vec<&Group> = groups.iter().take(TOPICS_MAX).collect();
                 let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
-                let unread = Arc::new(self.registry.history().progress.lock().unread());
+                let [unread, late] = {
+                    let progress = self.registry.history().progress.lock();
+                    [progress.unread(), progress.late()].map(Arc::new)
+                };
                 // The read leaves out the nodes that return during it.
                 let was_cut_off = self.cut_off_since().is_some();
                 let LogAnswers { topics, heard, is_incomplete } = self.read_topics(&next).await;
@@ -175,6 +178,7 @@ impl HistoryService {
                         heard,
                         recent,
                         unread,
+                        late: late.clone(),
                         age,
                         omitted_ms,
                         now_ms,
@@ -315,9 +319,10 @@ impl HistoryService {
             self.until_learned().await;
             let wanted = ReadRange { since, upto: None, most };
             let until = self.clock.now() + JOIN_MAX;
+            let doubt = self.unwitnessed_loss();
             let missed = self.read_until(until, &topic, &wanted, ANSWER_BYTES, None).await;
             let MissedMessages { batches, position, more, loss, .. } = (*missed).clone();
-            HistoryPage { batches, position, more, loss }
+            HistoryPage { batches, position, more, loss: loss.or(doubt) }
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Lets the topics with `store` survive the stop of all nodes.
 //!
 //! - `restore` reads the logs of earlier starts. They return as copies of ended starts.
-//! - `writer` writes this node's log, and its copies of ended starts.
+//! - `writer` writes this node's log and its copies.
 //! - `notes` brings deletions to the nodes that were stopped.
 //! - `roster` lists the starts whose logs a restore has to find.
 //! - `codec` has the rows.
@@ -14,12 +14,12 @@
 //!   can end a log where its copy ends, as the clients of other nodes have seen it.
 
 pub(super) mod codec;
-mod notes;
+pub(super) mod notes;
 mod restore;
 mod roster;
 mod writer;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -114,6 +114,14 @@ impl Storing {
         self.is_used() || self.store.get().is_some() && !self.stage.borrow().is_restored
     }
 
+    /// Whether clients still wait for the stored logs.
+    fn is_awaited(&self) -> bool {
+        // A database must not delay a node that stores nothing.
+        let is_needed = |store: &SharedStore| !store.is_shared() || self.is_used();
+        let is_open = self.stage.borrow().is_open;
+        !is_open && self.store.get().is_some_and(is_needed)
+    }
+
     async fn until(&self, is_reached: impl FnMut(&Stage) -> bool) {
         // This cannot fail: `self` owns the sender.
         let _ = self.stage.subscribe().wait_for(is_reached).await;
@@ -189,7 +197,7 @@ impl HistoryService {
         survives() || needs_header() && self.storing.flush().await && survives()
     }
 
-    /// Waits a moment until the store lists a new copy, with which its start confirms messages.
+    /// Waits a moment until the store has this node's copies, and lists their starts.
     pub(crate) async fn store_roster(&self) {
         let (storing, stage) = (&self.storing, *self.storing.stage.borrow());
         if stage.is_restored
@@ -204,10 +212,7 @@ impl HistoryService {
     /// Waits until the stored logs are in memory, or the store has failed.
     pub(super) async fn until_restored(&self) {
         let storing = &self.storing;
-        let is_open = storing.stage.borrow().is_open;
-        // A database must not delay a node that stores nothing.
-        let is_awaited = |store: &SharedStore| !store.is_shared() || storing.is_used();
-        if !is_open && storing.store.get().is_some_and(is_awaited) {
+        if storing.is_awaited() {
             let _ = Box::pin(timeout(RESTORE_WAIT, storing.until(|stage| stage.is_open))).await;
             storing.stage.send_modify(|stage| stage.is_open = true);
         }
@@ -215,7 +220,7 @@ impl HistoryService {
 
     async fn run_store(self: Arc<Self>, store: OpenStore) {
         self.restore(&store.0).await;
-        tokio::join!(self.write_changes(&store.0), self.follow_notes());
+        self.write_changes(&store.0).await;
     }
 
     /// Call this once, before the first client. `finish_restore` and `begin_storing` must follow.
@@ -234,13 +239,8 @@ impl HistoryService {
     pub async fn finish_restore(&self) {
         self.storing.stage.send_modify(|stage| stage.is_connected = true);
         self.until_restored().await;
-        if self.registry.history().is_on() {
-            // The notes have the keys of deleted messages, whose repeats this node must not
-            // publish.
-            let _ =
-                timeout(self.confirm_limit(), self.request_notes(&mut BTreeSet::new(), |_| true))
-                    .await;
-        }
+        // The notes have the keys of deleted messages, whose repeats this node must not publish.
+        self.until_met().await;
     }
 
     /// Call this when the node knows the rules. The writer then removes topics without a rule.

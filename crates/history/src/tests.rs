@@ -111,7 +111,7 @@ impl PeerCalls for OtherMember {
             }
             Call::Tail { after, .. } => {
                 let topics = log.topics_after(after, 100);
-                Reply::Tail(Tail { heard: self.heard, generation, topics })
+                Reply::Tail(Tail { heard: self.heard, generation, topics, is_restored: false })
             }
             _ => Reply::Refused("the test has no such call".to_owned()),
         };
@@ -156,6 +156,10 @@ impl Links for QuietLinks {
     }
 
     fn report_lost_history(&self, gap: &Gap) {
+        self.gaps.lock().push(gap.reason);
+    }
+
+    fn report_unstored_history(&self, gap: &Gap) {
         self.gaps.lock().push(gap.reason);
     }
 

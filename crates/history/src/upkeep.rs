@@ -60,14 +60,16 @@ impl HistoryService {
     ///   the shortest age has passed;
     /// - forgets starts that ended long ago.
     ///
-    /// Also reads the ends of lost nodes (`read_ends`), at once when members change.
+    /// Also reads the ends of lost nodes (`read_ends`) and meets the peers (`follow_peers`), at once
+    /// when members change.
     pub(super) async fn maintain(self: Arc<Self>) {
         // Each of these futures may wait for other nodes, and must not delay the others.
         tokio::join!(
             self.tend_logs(),
             self.follow_latest(),
             self.request_positions(),
-            self.follow_ends()
+            self.follow_ends(),
+            self.follow_peers()
         );
     }
 

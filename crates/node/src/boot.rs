@@ -105,6 +105,7 @@ pub(super) async fn start(
         &supervisor,
         clock,
     );
+    router.history().set_expected_nodes(expect.clone());
     let replicator = Replicator::start(
         ReplicatorConfig {
             diff_interval: config.presence.diff_interval,

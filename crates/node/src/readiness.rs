@@ -148,6 +148,8 @@ async fn join(parts: &Parts, drain_run: &DrainRun) {
     until_removals_read(parts).await;
     until_rules_known(parts).await;
     if parts.broker.authenticator().missing_rules().is_none() {
+        // A ready node receives copies, so it must know the deletions that they may lack.
+        parts.router.history().until_met().await;
         // A position is valid after a restart only if the store knows its start.
         parts.router.history().flush().await;
     }

@@ -1895,6 +1895,9 @@ pub struct LogTails {
     /// topics that are not listed may have had messages up to this number
     #[prost(uint64, tag = "6")]
     pub floor: u64,
+    /// the copy is from a store, so it lacks the topics without `store`
+    #[prost(bool, tag = "7")]
+    pub is_restored: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KeptTopic {
@@ -2174,6 +2177,12 @@ pub struct StoreNotes {
     /// the latest end of a start that has left the list of any node
     #[prost(uint64, tag = "9")]
     pub unlisted_ms: u64,
+    /// the sender does not list all starts of its store yet
+    #[prost(bool, tag = "10")]
+    pub is_starting: bool,
+    /// the sender has met too few nodes since its start
+    #[prost(bool, tag = "11")]
+    pub lacks_witnesses: bool,
 }
 /// A start that may have confirmed messages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2210,6 +2219,9 @@ pub struct StoredHeader {
     /// No later message was answered as stored without a copy. Absent: unknown.
     #[prost(uint64, optional, tag = "7")]
     pub alone: ::core::option::Option<u64>,
+    /// a copy that may lack confirmed messages; a later generation counts
+    #[prost(bool, tag = "8")]
+    pub is_incomplete: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StoredItem {

@@ -75,6 +75,10 @@ impl Links for Router {
         Self::report_lost_history(self, gap);
     }
 
+    fn report_unstored_history(&self, gap: &Gap) {
+        self.report_lost_history_if(gap, |keep| !keep.store);
+    }
+
     fn report_unlinked(&self, has_stored: bool) {
         let gap = Gap::possible(None, GapReason::MemberLost);
         self.report_gap_unless(&gap, |keep| has_stored && keep.store);

@@ -39,6 +39,8 @@ pub(super) enum TroubleKind {
     Several,
     /// The nodes forget deletions, so a node that has missed one drops its messages.
     Purge,
+    /// A stopped node loses its disk, or a part of it.
+    LostDisk,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -273,6 +275,8 @@ impl Judge<'_> {
         // Stored messages return with their nodes, but a position from that time has passed them.
         let away = if self.topic.is_stored && *since == 0 { from..=at } else { *since..=at };
         let is_gone = self.has(Outage, if self.topic.is_stored { time.clone() } else { away.clone() })
+            // "Reads can report `unknown_start`, because later ones may be missing."
+            || self.has(TroubleKind::LostDisk, 0..=at)
             // "[...] or while `limits.history` is full."
             || self.plan.has_small_limit
                 && [Away, Paused, CutOff].iter().any(|it| self.has(*it, away.clone()));
@@ -419,7 +423,7 @@ impl Judge<'_> {
             return Ok(());
         }
         // "Each side knows only its own messages [...] until the partition ends." "A message
-        // without a copy is missing while its node is away."
+        // with `stored: true` and `copies: 1` is on one node."
         let troubles = || self.during(time.clone());
         let is_known = |it: &Message| {
             let cut = troubles().filter(|it| it.cuts_off(read.node)).map(|it| *it.time.start());

@@ -43,6 +43,7 @@ impl Probes {
             }
             _ if is_stop => Some(TroubleKind::Away),
             "cut" | "freeze" => Some(TroubleKind::CutOff),
+            "wipe" | "damage" | "rewind" => Some(TroubleKind::LostDisk),
             "purge" => Some(TroubleKind::Purge),
             _ => None,
         };

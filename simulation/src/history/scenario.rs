@@ -4,7 +4,7 @@
 //! It can also have `with 2 disks`, `in 2 zones` and `expecting 5`. Nodes are `n0`, `n1` and so on,
 //! and each one's keeper is the next. The rule of `log:0` keeps all messages, `unstored:0` is never
 //! stored, and `price:0` has `latest`. With `for values`, only the prices have rules, so the nodes
-//! forget a start after two minutes.
+//! forget a start after 17 minutes.
 //!
 //! | Step | Meaning |
 //! | --- | --- |

@@ -15,6 +15,7 @@ macro_rules! scenarios {
                 let error = String::from_utf8_lossy(&output.stderr);
                 let repeat = format!("cargo xtask sim scenario --log '{}'", $steps);
                 assert!(output.status.success(), "{error}\nrepeat it: {repeat}");
+                assert_eq!(String::from_utf8_lossy(&output.stdout), "", "repeat it: {repeat}");
             }
         )*
     };
@@ -139,6 +140,8 @@ scenarios! {
         publish n1 price:0 old
         hold n0 n2
         publish n0 price:0 new
+        freeze n0
+        wait 1000
         join ann n2 price:0
         has ann new",
 
@@ -165,7 +168,7 @@ scenarios! {
     unstored_value_hides_no_stored_one: "
         nodes 3 with disks
         publish n0 price:0 old
-        stall n1
+        stall n1 n2
         send n1 price:0 new
         wait 3000
         kill n0 n1 n2
@@ -362,7 +365,7 @@ scenarios! {
         kill n0 n1
         start n0
         wait 8000
-        read n0 log:0 !unknown_start
+        read n0 log:0 !unknown_start created
         start n1
         recover 2
         read n0 log:0 created paid",
@@ -389,7 +392,7 @@ scenarios! {
         kill n0
         start n0
         wait 8000
-        read n0 log:0 created paid",
+        read n0 log:0 !no_answer created paid",
 
     /// `n2` restores a copy from the time of the freeze, and sends `n0` a spare one.
     outdated_spare_copy_hides_no_missing_value: "
@@ -406,7 +409,7 @@ scenarios! {
         start n0 n2
         wait 90000
         join ann n0 price:0
-        expect ann !MEMBER_LOST",
+        expect ann !MEMBER_LOST old",
 
     spare_copy_keeps_messages_after_deletion: "
         nodes 3
@@ -603,4 +606,357 @@ scenarios! {
         start n0 n1 n2
         recover 3
         read n0 log:0 paid",
+
+    /// The copy of `n1` is from before the freeze, and looks complete.
+    node_without_witnesses_reports_no_answer: "
+        nodes 2 with disks
+        join ann n1 log:0
+        publish n0 log:0 created
+        publish n0 price:0 old
+        leave ann
+        freeze n0
+        wait 8000
+        kill n1
+        thaw n0
+        wait 8000
+        publish n0 log:0 paid
+        drain n0
+        start n1
+        wait 8000
+        read n1 log:0 !no_answer created
+        join bob n1 price:0
+        has bob !LINK old
+        join ann n1 log:0
+        has ann created !no_answer
+        start n0
+        recover 2
+        read n1 log:0 created paid
+        expect ann created !no_answer paid",
+
+    majority_has_witnesses_after_a_minute: "
+        nodes 5 expecting 5
+        kill n0 n1 n2 n3 n4
+        start n0 n1
+        wait 90000
+        read n0 log:0 !no_answer
+        start n2
+        wait 50000
+        read n0 log:0 !no_answer
+        wait 20000
+        read n0 log:0",
+
+    /// `n1` is stopped during the second starts of the others.
+    subscriber_receives_messages_of_unknown_start: "
+        nodes 3 with disks
+        join ann n1 log:0
+        publish n0 log:0 created
+        leave ann
+        drain n0 n2 n1
+        start n0 n2
+        recover 2
+        publish n0 log:0 paid
+        drain n0 n2
+        start n1
+        wait 8000
+        join ann n1 log:0
+        start n0 n2
+        recover 3
+        publish n2 log:0 shipped
+        expect ann created !no_answer paid shipped",
+
+    start_during_cut_reaches_subscriber: "
+        nodes 3
+        join ann n1 log:0
+        publish n0 log:0 created
+        cut n1
+        wait 5000
+        drain n0
+        start n0
+        wait 8000
+        publish n0 log:0 paid
+        drain n0
+        heal n1
+        recover 2
+        wait 3000
+        publish n2 log:0 shipped
+        expect ann created paid shipped",
+
+    /// `n2` has forgotten the start of `n0`, and the new start of `n1` has never heard of it.
+    long_absence_causes_no_report: "
+        nodes 3 with disks for values
+        publish n0 price:0 old
+        drain n0
+        recover 2
+        publish n1 price:0 new
+        wait 1100000
+        drain n1
+        start n1
+        recover 2
+        join ann n1 price:0
+        join bob n2 price:0
+        start n0
+        recover 3
+        wait 15000
+        expect ann new
+        expect bob new",
+
+    /// Ann's node learns of `old` after she has received `new`.
+    unknown_start_brings_no_earlier_value: "
+        nodes 4
+        join ann n1 price:0
+        cut n1
+        wait 5000
+        drain n0
+        start n0
+        wait 8000
+        publish n0 price:0 old
+        drain n0
+        wait 2000
+        publish n2 price:0 new
+        heal n1
+        recover 3
+        expect ann new !MEMBER_LOST",
+
+    /// `n0` has begun and ended so long ago that positions omit its start.
+    value_of_old_unknown_start_arrives: "
+        nodes 3 for values
+        drain n0
+        join ann n1 price:0
+        cut n1
+        wait 5000
+        start n0
+        wait 8000
+        publish n0 price:0 new
+        drain n0
+        wait 110000
+        heal n1
+        recover 2
+        expect ann new",
+
+    deletion_reaches_node_without_store: "
+        nodes 3 with 2 disks
+        publish n0 log:0 hello
+        publish n0 log:0 spam
+        wait 2000
+        drain n0
+        delete n1 log:0 spam
+        drain n2 n1
+        start n0
+        wait 8000
+        start n2
+        wait 8000
+        start n1
+        recover 3
+        wait 3000
+        drain n0
+        start n0
+        recover 3
+        read n1 log:0 hello",
+
+    forgotten_deletion_reaches_new_disk: "
+        nodes 3 with disks
+        publish n0 log:0 spam
+        wait 2000
+        drain n0
+        delete n1 log:0 spam
+        purge n1 5100
+        wait 2000
+        drain n2 n1
+        wipe n2
+        start n0
+        wait 8000
+        stall n2
+        start n2
+        wait 8000
+        start n1
+        recover 3
+        wait 3000
+        read n1 log:0",
+
+    /// The disk of `n0` lacks the generation of its last keeper.
+    own_log_counts_after_change_of_keeper: "
+        nodes 3 with disks
+        publish n0 log:0 paid
+        stall n0
+        drain n1
+        wait 1000
+        kill n0 n2
+        cut n0
+        start n0 n1 n2
+        wait 15000
+        heal n0
+        recover 3
+        wait 3000
+        read n1 log:0 paid
+        drain n0
+        start n0
+        recover 3
+        read n0 log:0 paid",
+
+    /// The keeper's disk has `created`, but `paid` was on its way there.
+    stored_copy_of_running_node_causes_report: "
+        nodes 3 with disks
+        publish n0 log:0 created
+        wait 2000
+        stall n1
+        publish n0 log:0 paid
+        kill n0 n1 n2
+        start n1 n2
+        recover 2
+        wait 90000
+        read n2 log:0 !unknown_start created
+        drain n1
+        start n1
+        recover 2
+        read n2 log:0 !unknown_start created
+        start n0
+        recover 3
+        read n2 log:0 created paid",
+
+    reports_end_long_after_lost_disk: "
+        nodes 3 with disks for values
+        publish n0 price:0 old
+        wait 2000
+        kill n0 n1 n2
+        wipe n0
+        start n0 n1 n2
+        recover 3
+        join ann n2 price:0
+        has ann !MEMBER_LOST old
+        wait 1100000
+        join bob n2 price:0
+        expect bob old",
+
+    deletion_reaches_disk_of_keeper: "
+        nodes 3 with disks
+        publish n0 log:0 hello
+        publish n0 log:0 spam
+        wait 2000
+        delete n2 log:0 spam
+        kill n0 n1 n2
+        wipe n0
+        start n0 n1 n2
+        recover 3
+        read n2 log:0 !unknown_start hello",
+
+    lost_disk_loses_no_stored_message: "
+        nodes 3 with disks
+        probe
+        wait 2000
+        kill n0 n1 n2
+        wipe n2
+        meet",
+
+    damaged_disk_loses_no_stored_message: "
+        nodes 3 with disks
+        probe
+        wait 2000
+        kill n0 n1 n2
+        damage n2
+        meet",
+
+    outdated_disk_loses_no_stored_message: "
+        nodes 3 with disks
+        probe
+        snapshot n2
+        probe
+        wait 2000
+        kill n0 n1 n2
+        rewind n2
+        meet",
+
+    disk_of_earlier_start_loses_nothing: "
+        nodes 3 with disks
+        probe
+        snapshot n2
+        drain n2
+        start n2
+        recover 3
+        probe
+        wait 2000
+        kill n0 n1 n2
+        rewind n2
+        meet",
+
+    kill_causes_no_report: "
+        nodes 3 with disks
+        probe
+        kill n0
+        probe
+        start n0
+        probe
+        meet
+        reports 0",
+
+    rolling_restart_causes_no_report: "
+        nodes 3 with disks
+        probe
+        drain n0
+        start n0
+        probe
+        recover 3
+        drain n1
+        start n1
+        probe
+        recover 3
+        drain n2
+        start n2
+        probe
+        meet
+        reports 0",
+
+    lost_zone_causes_no_report: "
+        nodes 5 with disks in 3 zones expecting 5
+        probe
+        kill n0 n3
+        probe
+        recover 3
+        drain n1
+        start n1
+        probe
+        meet
+        reports 0",
+
+    outdated_expect_causes_no_report: "
+        nodes 5 with disks expecting 5
+        probe
+        drain n4
+        recover 4
+        drain n3
+        recover 3
+        probe
+        drain n0
+        start n0
+        probe
+        recover 3
+        drain n1
+        start n1
+        probe
+        recover 3
+        drain n2
+        start n2
+        probe
+        reports 0",
+
+    /// `n0` to `n2` replace the other three, one after the other.
+    replacement_without_disks_causes_no_report: "
+        nodes 6 expecting 3
+        drain n0 n1 n2
+        recover 3
+        probe
+        start n0
+        probe
+        recover 4
+        drain n3
+        start n1
+        probe
+        recover 4
+        drain n4
+        start n2
+        probe
+        recover 4
+        drain n5
+        probe
+        meet
+        reports 0",
 }

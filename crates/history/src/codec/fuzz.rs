@@ -180,7 +180,10 @@ mod samples {
             ("deleted-key", Reply::Delete { messages: 1, logs: Vec::new(), key: key() }),
             ("no-copy", Reply::Append(None)),
             ("heard", Reply::Counts),
-            ("tail", Reply::Tail(Tail { heard: 3, generation: Some(2), topics })),
+            (
+                "tail",
+                Reply::Tail(Tail { heard: 3, generation: Some(2), topics, is_restored: false }),
+            ),
             ("read-stamps", Reply::Read { topics: vec![parts, Vec::new()], heard }),
             ("deleted-logs", Reply::Delete { messages: 2, logs: vec![(start(), 2)], key: None }),
             ("latest-heard", Reply::Latest),

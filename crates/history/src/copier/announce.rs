@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use waxwing_base::types::Replica;
+use waxwing_base::types::{NodeName, Replica};
 use waxwing_link::CallError;
 use waxwing_membership::{Member, Members};
 use waxwing_pubsub::history::copies::CountingCopy;
@@ -84,6 +84,16 @@ impl HistoryService {
         let _ = history.copies.lock().set_counting(history.start(), &counting, false);
         self.copier.announcement.begin(counting, keeper.clone());
         Ok(())
+    }
+
+    /// Repeats the announcement to the keeper, which answers when its store has the copy. Returns
+    /// false without that answer.
+    pub(crate) async fn until_keeper_has_stored(&self) -> bool {
+        let counting = self.copier.announcement.state.lock().as_ref().map(|it| it.counting.clone());
+        let Some(counting) = counting else { return false };
+        let Ok(keeper) = NodeName::parse(&counting.keeper) else { return false };
+        let call = Call::Counts { start: self.registry.history().start(), counting };
+        self.call_in_time(&keeper, &call).await.is_ok()
     }
 
     pub(super) async fn announce_copies(&self) {

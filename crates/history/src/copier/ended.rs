@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use waxwing_base::types::{Replica, Time};
 use waxwing_link::CallError;
-use waxwing_membership::MemberState;
+use waxwing_membership::{Member, MemberState};
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::history::copies::{Cursor, HeldCopy, Part};
 use waxwing_pubsub::history::log::Items;
@@ -106,7 +106,9 @@ impl HistoryService {
         let all = self.membership.members();
         let me = all.me().filter(|_| !copy.is_spare)?;
         let members = keepers::for_spare(Self::ranked_keepers(&all, &copy.node), me);
-        let members = members.iter().map(|it| it.replica()).collect();
+        // The node of the start would take an outdated copy for its own, complete log.
+        let may_have = |it: &&&Member| !copy.is_outdated || *it.name.as_str() != *copy.node;
+        let members = members.iter().filter(may_have).map(|it| it.replica()).collect();
         let offers = Offers {
             members,
             is_draining: matches!(me.state, MemberState::Draining | MemberState::Leaving),
@@ -118,7 +120,7 @@ impl HistoryService {
         (!is_done && !offers.members.is_empty()).then_some(offers)
     }
 
-    /// Returns false if this node no longer has a first copy.
+    /// Returns false if this node no longer has a first copy, or lacks the deletions of a member.
     async fn offer_copy(&self, copy: &HeldCopy, offers: &Offers) -> Result<bool, CallError> {
         let offer = |(log, _)| Offer::of(log, !offers.is_draining);
         let copies = &self.registry.history().copies;
@@ -127,7 +129,9 @@ impl HistoryService {
         let forced = offers.members.first().filter(|_| offers.is_draining).map(|it| (it, None));
         for (member, offer) in offers.members.iter().map(|it| (it, Some(offer))).chain(forced) {
             // The copy can have become a spare one during an earlier call.
-            if !copies.lock().add_spare_holder(copy.start, &member.name) {
+            if !self.has_notes_of(member)
+                || !copies.lock().add_spare_holder(copy.start, &member.name)
+            {
                 return Ok(false);
             }
             if self.send_copy(copy, member, offer).await? {

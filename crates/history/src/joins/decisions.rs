@@ -50,13 +50,14 @@ pub(super) fn answer(
     page: &mut Page,
 ) -> (TopicStart, Option<Fill>) {
     let position = begin_of(missed).or_else(|| Some(end_of_hole(hole?, missed)));
+    let loss = missed.loss.or(doubt);
     let fill = hole.map(|hole| {
         let (batches, reached) = page.take(missed);
         // The reply reports a loss only to a client that has sent `since`.
-        let gap = missed.loss.filter(|_| !is_return).map(|loss| gap(&topic, hole, loss));
+        let gap = loss.filter(|_| !is_return).map(|loss| gap(&topic, hole, loss));
         Fill { batches, reached, gap, ..end_of(missed) }
     });
-    let recovered = is_return.then(|| missed.loss.or(doubt).map_or(Ok(()), Err));
+    let recovered = is_return.then(|| loss.map_or(Ok(()), Err));
     (TopicStart { topic, position: position.unwrap_or_default(), recovered }, fill)
 }
 

@@ -84,7 +84,8 @@ impl HistoryService {
             header.coverage.clone(),
             now,
         );
-        self.adopt(Log::new(start), [&OTHER_INSTANCE.into(), &header.node], header.generation, now);
+        let generation = header.generation.max(self.listed_generation(start));
+        self.adopt(Log::new(start), [&OTHER_INSTANCE.into(), &header.node], generation, now);
         self.extend_followed(start, items);
         self.registry.keys().set_durability(start, Durability { copied: upto, stored: Some(upto) });
         for item in new {

@@ -37,13 +37,15 @@ pub(crate) struct Header {
     pub(crate) ended_ms: Option<u64>,
     pub(crate) has_lost_values: bool,
     pub(crate) alone: Option<u64>,
+    pub(crate) is_incomplete: bool,
 }
 
 impl Header {
     pub(super) fn of(changes: &LogChanges, node: &Arc<str>, generation: u64) -> Self {
         let LogChanges { floor, has_lost_values, .. } = *changes;
         let (node, coverage) = (node.clone(), changes.coverage.clone());
-        Self { node, generation, floor, coverage, ended_ms: None, has_lost_values, alone: None }
+        let (ended_ms, alone, is_incomplete) = (None, None, false);
+        Self { node, generation, floor, coverage, ended_ms, has_lost_values, alone, is_incomplete }
     }
 }
 
@@ -57,6 +59,8 @@ pub(crate) struct StoreNotes {
     pub(super) is_read: bool,
     pub(super) has_own_logs: bool,
     pub(super) is_restored: bool,
+    pub(crate) is_starting: bool,
+    pub(crate) lacks_witnesses: bool,
 }
 
 /// Both clocks at one moment.
@@ -111,17 +115,43 @@ pub(crate) fn parse_coverage(json: &[u8]) -> Result<Coverage, CodecError> {
 }
 
 pub(super) fn header(header: &Header) -> Vec<u8> {
-    let Header { generation, floor, ended_ms, has_lost_values, alone, .. } = *header;
+    let Header { generation, floor, ended_ms, has_lost_values, alone, is_incomplete, .. } = *header;
     let (node, coverage) = (header.node.to_string(), to_coverage(&header.coverage));
-    pb::StoredHeader { node, generation, floor, coverage, ended_ms, has_lost_values, alone }
-        .encode_to_vec()
+    pb::StoredHeader {
+        node,
+        generation,
+        floor,
+        coverage,
+        ended_ms,
+        has_lost_values,
+        alone,
+        is_incomplete,
+    }
+    .encode_to_vec()
 }
 
 pub(crate) fn parse_header(row: &[u8]) -> Result<Header, CodecError> {
-    let pb::StoredHeader { node, generation, floor, coverage, ended_ms, has_lost_values, alone } =
-        pb::StoredHeader::decode(row)?;
+    let pb::StoredHeader {
+        node,
+        generation,
+        floor,
+        coverage,
+        ended_ms,
+        has_lost_values,
+        alone,
+        is_incomplete,
+    } = pb::StoredHeader::decode(row)?;
     let (node, coverage) = (parse_node(&node)?, parse_coverage(&coverage)?);
-    Ok(Header { node, generation, floor, coverage, ended_ms, has_lost_values, alone })
+    Ok(Header {
+        node,
+        generation,
+        floor,
+        coverage,
+        ended_ms,
+        has_lost_values,
+        alone,
+        is_incomplete,
+    })
 }
 
 pub(super) fn item(item: &Item, at: Moment) -> Vec<u8> {
@@ -170,6 +200,8 @@ pub(crate) fn to_notes(notes: &StoreNotes) -> pb::StoreNotes {
         is_read: notes.is_read,
         has_own_logs: notes.has_own_logs,
         is_restored: notes.is_restored,
+        is_starting: notes.is_starting,
+        lacks_witnesses: notes.lacks_witnesses,
     }
 }
 
@@ -187,6 +219,8 @@ pub(crate) fn parse_notes(
         starts,
         listed_ms,
         unlisted_ms,
+        is_starting,
+        lacks_witnesses,
     } = notes;
     let listed = |pb::ListedStart { start, node, ended_ms, generation }| {
         let (start, node) = (required_start(&start)?, parse_node(&node)?);
@@ -204,6 +238,8 @@ pub(crate) fn parse_notes(
         is_read,
         has_own_logs,
         is_restored,
+        is_starting,
+        lacks_witnesses,
     })
 }
 
@@ -261,6 +297,8 @@ mod tests {
             is_read: true,
             has_own_logs: false,
             is_restored: true,
+            is_starting: true,
+            lacks_witnesses: true,
         };
         assert_eq!(parse_notes_row(&notes_row(&notes), &hasher()).unwrap(), notes);
     }

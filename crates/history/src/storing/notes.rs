@@ -1,8 +1,8 @@
 //! *Notes* list the last deletions, the nodes that store on their disks, and the `Roster`. Each
-//! node stores them, and requests those of each new peer.
+//! node requests those of each new peer, and stores them if it has a store.
 //!
 //! Invariant: a node that has missed a deletion either applies it to its logs, or learns that the
-//! others have forgotten it. It then drops all that it has restored.
+//! others have forgotten it. It then drops the messages of all ended starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -19,9 +19,8 @@ use super::codec::{self, StoreNotes};
 use super::roster::Roster;
 use crate::HistoryService;
 use crate::codec::{Call, Reply};
-use crate::upkeep::UPKEEP_INTERVAL;
 
-const DAY_MS: u64 = 24 * 3_600_000;
+pub(crate) const DAY_MS: u64 = 24 * 3_600_000;
 /// How long nodes remember a deletion, and a stopped node.
 const KEPT_DAYS: u64 = 30;
 /// The notes must fit into one frame of a link.
@@ -61,14 +60,14 @@ impl Notes {
         self.has_missed_forgotten |= self.unwritten.remove(&stamp);
     }
 
-    /// Applies to a log from the store what its rows may lack. In a shared store, the node that
-    /// writes a deletion can be another one than that of the log.
-    pub(super) fn apply(&self, log: &mut Log, is_shared: bool) {
+    /// Applies to a log from the store what its rows may lack. With `has_lag`, that includes the
+    /// stored deletions: the rows have followed another node, which deletes at another time.
+    pub(super) fn apply(&self, log: &mut Log, has_lag: bool) {
         if self.has_missed_forgotten {
             log.clear();
         }
         let all = self.all.deletions.iter();
-        for (stamp, deletion) in all.filter(|(it, _)| is_shared || self.unwritten.contains(it)) {
+        for (stamp, deletion) in all.filter(|(it, _)| has_lag || self.unwritten.contains(it)) {
             log.delete_before(deletion, *stamp);
         }
     }
@@ -141,7 +140,9 @@ impl HistoryService {
         }
         let (is_read, is_restored) =
             (has_none || stage.has_read_notes, has_none || stage.is_restored);
-        StoreNotes { is_read, has_own_logs: is_restored || stage.has_own_logs, is_restored, ..all }
+        let has_own_logs = is_restored || stage.has_own_logs;
+        let (is_starting, lacks_witnesses) = (storing.is_awaited(), !self.has_witnesses());
+        StoreNotes { is_read, has_own_logs, is_restored, is_starting, lacks_witnesses, ..all }
     }
 
     /// The nodes with a disk that are no members, or not in such a state.
@@ -182,11 +183,14 @@ impl HistoryService {
             other.forgotten > notes.all.forgotten && !stamps.any(|it| it == other.forgotten);
         if has_missed && !is_from_store && !storing.is_shared() {
             notes.has_missed_forgotten = true;
-            if !storing.headers.lock().is_empty() {
+            self.close_ended_copies();
+            // Without stored topics, nodes note different deletions.
+            let is_stored = storing.is_used() || history.copies.lock().has_restored();
+            let had_messages = is_stored && history.copies.lock().clear_ended();
+            if had_messages || !storing.headers.lock().is_empty() {
                 log::warn!(
                     "dropped the stored history of this node: it has missed too many deletions"
                 );
-                history.copies.lock().clear_restored();
             }
         }
         let forgotten = notes.all.forgotten;
@@ -212,40 +216,26 @@ impl HistoryService {
         }
     }
 
-    /// Requests the notes of the live peers that are not in `done`, and adds those whose answer
-    /// `is_enough`. Returns whether all are done.
-    pub(super) async fn request_notes(
+    /// Requests and applies the notes of the live peers that are not in `done`. Returns those whose
+    /// answer `is_enough`, and whether no peer is left.
+    pub(crate) async fn request_notes(
         &self,
-        done: &mut BTreeSet<Replica>,
-        is_enough: fn(&StoreNotes) -> bool,
-    ) -> bool {
+        done: &BTreeSet<Replica>,
+        mut is_enough: impl FnMut(&Replica, &StoreNotes) -> bool,
+    ) -> (Vec<Replica>, bool) {
         let members = self.membership.members();
-        let live: Vec<Replica> = members.live_peers().map(Member::replica).collect();
-        done.retain(|peer| live.contains(peer));
-        let open: Vec<&Replica> = live.iter().filter(|peer| !done.contains(peer)).collect();
+        let live = members.live_peers().map(Member::replica);
+        let open: Vec<Replica> = live.filter(|peer| !done.contains(peer)).collect();
         let replies =
             join_all(open.iter().map(|it| self.call_in_time(&it.name, &Call::Notes))).await;
-        for (peer, reply) in open.into_iter().zip(replies) {
+        let mut answered = Vec::new();
+        for (peer, reply) in open.iter().zip(replies) {
             if let Ok(Reply::Notes(notes)) = reply {
-                done.extend(is_enough(&notes).then(|| peer.clone()));
+                answered.extend(is_enough(peer, &notes).then(|| peer.clone()));
                 self.merge_notes(notes, false);
             }
         }
-        done.len() == live.len()
-    }
-
-    /// Requests the notes of each new peer, and those of all peers once a day. Never returns.
-    pub(super) async fn follow_notes(&self) {
-        let (mut ticks, mut done, mut day) =
-            (self.clock.ticks(UPKEEP_INTERVAL), BTreeSet::new(), 0);
-        loop {
-            ticks.tick().await;
-            if std::mem::replace(&mut day, self.clock.unix_ms() / DAY_MS) != day {
-                done.clear();
-            }
-            if self.storing.is_used() {
-                self.request_notes(&mut done, |notes| notes.is_read).await;
-            }
-        }
+        let has_all = answered.len() == open.len();
+        (answered, has_all)
     }
 }

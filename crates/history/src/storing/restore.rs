@@ -5,13 +5,13 @@
 //! - A copy in the memory of a peer comes first, because it also has the topics without `store`.
 //!   It receives the stored messages behind its end if one of them may be confirmed. Otherwise they
 //!   are dropped with their keys, so that a repeat reaches the clients that have passed them.
-//! - A stored log replaces a copy of an earlier generation.
+//! - A stored log replaces a copy of an earlier generation. If no peer has the copy that counts,
+//!   this node restores its version even if that is outdated.
 //! - Clients learn of a loss while a start of the roster has no log. A log with an invalid row is
 //!   left out.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::coop::consume_budget;
@@ -20,9 +20,8 @@ use waxwing_base::history_rules::{Coverage, Keep};
 use waxwing_base::types::{NodeName, Time};
 use waxwing_pubsub::history::copies::{Cursor, Part};
 use waxwing_pubsub::history::log::{Content, Items};
-use waxwing_pubsub::history::{Log, LogPart, OTHER_INSTANCE, SecondCopy, Start, StartInfo};
+use waxwing_pubsub::history::{Log, LogPart, OTHER_INSTANCE, SecondCopy, Start};
 use waxwing_pubsub::once::{Durability, KeyUse};
-use waxwing_pubsub::{Gap, GapReason};
 use waxwing_runtime::log;
 use waxwing_store::{Changes, Section, SharedStore};
 
@@ -31,9 +30,10 @@ use super::codec::{self, Header, Moment, StoreNotes};
 use super::roster::ListedStart;
 use crate::HistoryService;
 use crate::catch_up::RETRY;
-use crate::codec::{Call, Read, Reply};
 use crate::convert::CodecError;
 use crate::copier::PART_BYTES;
+use crate::learning::PeerLogs;
+use crate::peers::is_live;
 
 /// How long a node waits for each step of peers that have started with it.
 const PEERS_WAIT: Duration = Duration::from_secs(5);
@@ -41,31 +41,14 @@ const PEERS_WAIT: Duration = Duration::from_secs(5);
 /// The highest number that a message id can have.
 const LAST_NUMBER: u64 = (1 << 40) - 1;
 
-/// What the peers have of the stored logs.
-#[derive(Debug, Default)]
-struct PeerLogs {
-    logs: Vec<(NodeName, LogPart)>,
-    heard: HashMap<Start, StartInfo>,
-}
-
 /// The last numbers of the logs that end where their copies end.
 type Ends = BTreeMap<Start, u64>;
 
-impl PeerLogs {
-    /// The highest generation that a peer knows, and the longest copy that has it.
-    fn counting(&self, start: Start) -> (u64, Option<&(NodeName, LogPart)>) {
-        let heard = self.heard.get(&start).map_or(0, |it| it.generation);
-        let copies =
-            self.logs.iter().filter(|(_, it)| it.start == start && it.generation == Some(heard));
-        (heard, copies.max_by_key(|(_, it)| it.upto))
-    }
-
-    /// The end of a copy that has all confirmed messages of this node's former log.
-    fn confirmed_end(&self, start: Start, header: &Header) -> Option<u64> {
-        let (heard, held) = self.counting(start);
-        let end = held?.1.upto;
-        (header.alone? <= end && header.generation <= heard).then_some(end)
-    }
+/// The end of a copy that has all confirmed messages of this node's former log.
+fn confirmed_end(peers: &PeerLogs, start: Start, header: &Header) -> Option<u64> {
+    let (heard, held) = peers.counting(start);
+    let end = held?.1.upto;
+    (header.alone? <= end && header.generation <= heard).then_some(end)
 }
 
 impl HistoryService {
@@ -85,14 +68,7 @@ impl HistoryService {
 
     async fn try_restore(&self, store: &SharedStore) -> Result<(), String> {
         let storing = &self.storing;
-        let parse = |(key, row): (Vec<u8>, Vec<u8>)| {
-            Some((
-                self.valid(codec::parse_row_key(&key))?.0,
-                self.valid(codec::parse_header(&row))?,
-            ))
-        };
-        let headers: Vec<_> =
-            store.read(Section::Headers.all()).await?.into_iter().filter_map(parse).collect();
+        let headers = self.read_headers(store).await?;
         self.read_notes(store, Section::Notes.all()).await?;
         self.read_deletions(store, 0).await?;
         storing.stage.send_modify(|stage| stage.has_read_notes = true);
@@ -106,12 +82,13 @@ impl HistoryService {
             // The markers show which starts of the peers have ended.
             self.links().sync().await;
             // A keeper's stored copy can end before or after the log. It only continues the log.
-            let ends =
-                self.restore_logs(store, &headers, |header| header.ended_ms.is_none()).await?;
+            let (own, copies): (Vec<_>, Vec<_>) =
+                headers.iter().cloned().partition(|(_, header)| header.ended_ms.is_none());
+            let ends = self.restore_logs(store, &own).await?;
             self.restore_keys(store, &ends).await?;
             storing.stage.send_modify(|stage| stage.has_own_logs = true);
             self.until_peers(|notes| notes.has_own_logs).await;
-            self.restore_logs(store, &headers, |header| header.ended_ms.is_some()).await?;
+            self.restore_logs(store, &copies).await?;
             let rules = storing.rules.lock().0.clone();
             self.expire_logs(rules.ages().map_or(Keep::MAX.age, |(_, longest)| longest)).await;
             self.registry.history().progress.lock().set_ages(rules, self.clock.now());
@@ -125,9 +102,30 @@ impl HistoryService {
         Ok(())
     }
 
+    async fn read_headers(&self, store: &SharedStore) -> Result<Vec<(Start, Header)>, String> {
+        let parse = |(key, row): (Vec<u8>, Vec<u8>)| {
+            Some((
+                self.valid(codec::parse_row_key(&key))?.0,
+                self.valid(codec::parse_header(&row))?,
+            ))
+        };
+        Ok(store.read(Section::Headers.all()).await?.into_iter().filter_map(parse).collect())
+    }
+
+    /// Restores the logs that this node has left to peers which no longer have them. The writer
+    /// calls this before it removes their rows.
+    pub(super) async fn restore_abandoned(&self, store: &SharedStore) -> Result<(), String> {
+        let mut headers = self.read_headers(store).await?;
+        headers.retain(|(start, _)| {
+            self.storing.headers.lock().get(start) == Some(&None)
+                && self.registry.history().copies.lock().log(*start).is_none()
+        });
+        self.restore_logs(store, &headers).await.map(drop)
+    }
+
     /// Notes the starts of which no live node has the log or the copy that counts.
     async fn find_listed(&self, listed: Vec<ListedStart>) {
-        let peers = self.peer_logs(listed.iter().map(|it| it.start).collect()).await;
+        let peers = self.peer_logs(listed.iter().map(|it| it.start).collect(), is_live).await;
         for ListedStart { start, node, ended_ms, generation } in listed {
             let counts = |(holder, log): &(NodeName, LogPart)| {
                 let is_current = log.generation.is_none_or(|it| it >= generation);
@@ -144,22 +142,15 @@ impl HistoryService {
         }
     }
 
-    async fn peer_logs(&self, ended: Vec<Start>) -> PeerLogs {
-        let call = Call::Read(Read { topics: self.any_topic(), ended, bytes_max: 1 });
-        let mut all = PeerLogs::default();
-        for (peer, reply) in self.call_all(&call, self.answer_limit()).await {
-            if let Ok(Reply::Read { topics, heard }) = reply {
-                all.logs.extend(topics.into_iter().flatten().map(|log| (peer.clone(), log)));
-                heard.into_iter().for_each(|heard| heard.add_to(&mut all.heard));
-            }
-        }
-        all
-    }
-
     async fn until_peers(&self, is_enough: fn(&StoreNotes) -> bool) {
         let mut done = BTreeSet::new();
         let all = async {
-            while !self.request_notes(&mut done, is_enough).await {
+            loop {
+                let (peers, has_all) = self.request_notes(&done, |_, notes| is_enough(notes)).await;
+                if has_all {
+                    return;
+                }
+                done.extend(peers);
                 sleep(RETRY).await;
             }
         };
@@ -204,13 +195,12 @@ impl HistoryService {
         &self,
         store: &SharedStore,
         headers: &[(Start, Header)],
-        is_selected: fn(&Header) -> bool,
     ) -> Result<Ends, String> {
-        let selected: Vec<_> = headers.iter().filter(|(_, header)| is_selected(header)).collect();
-        let peers = self.peer_logs(selected.iter().map(|(start, _)| *start).collect()).await;
+        let peers =
+            self.peer_logs(headers.iter().map(|(start, _)| *start).collect(), is_live).await;
         let mut ends = Ends::new();
-        for (start, header) in selected {
-            match peers.confirmed_end(*start, header).filter(|_| !store.is_shared()) {
+        for (start, header) in headers {
+            match confirmed_end(&peers, *start, header).filter(|_| !store.is_shared()) {
                 Some(end) => _ = ends.insert(*start, end),
                 None => self.restore_log(store, *start, header, &peers).await?,
             }
@@ -229,10 +219,18 @@ impl HistoryService {
         let (heard, held) = peers.counting(start);
         // The peers have missed a change of the keeper, so their copy can lack confirmed messages.
         let held = held.filter(|_| header.generation <= heard);
-        let is_live =
-            peers.logs.iter().any(|(_, log)| log.start == start && log.generation.is_none());
-        let is_outdated = header.ended_ms.is_some() && header.generation < heard;
-        if is_live || is_outdated && held.is_none() {
+        let is_copy = header.ended_ms.is_some();
+        let is_useless = if store.is_shared() {
+            // The node with the later copy writes to the same rows.
+            is_copy && header.generation < heard && held.is_none()
+        } else {
+            // The node of the start may run without an answer. Generation 0 is a copy's first write.
+            let live = self.live_origins();
+            let is_over =
+                self.registry.history().progress.lock().is_over(start, &header.node, &live);
+            is_copy && (!is_over || header.generation == 0)
+        };
+        if is_useless || peers.has_running(start) {
             return Ok(());
         }
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
@@ -255,25 +253,33 @@ impl HistoryService {
         log.set_limits(self.log_limits());
         let rules = storing.rules.lock().0.clone();
         log.restore(items, &rules);
-        let ended_at = header.ended_ms.map_or(at.now, |ms| at.time_of(ms));
-        let generation = if held.is_some() { heard + 1 } else { heard.max(header.generation) };
+        // The header of a running start's copy has the time of the last write.
+        let listed = storing.notes.lock().roster().get(start).map(|it| it.ended_ms);
+        let ended_ms = listed.filter(|_| header.is_incomplete).unwrap_or(header.ended_ms);
+        let ended_at = ended_ms.map_or(at.now, |ms| at.time_of(ms));
+        let heard = heard.max(self.listed_generation(start));
+        let generation = match held {
+            Some(_) => heard + 1,
+            None if is_copy => header.generation,
+            None => heard.max(header.generation),
+        };
+        let has_lag = store.is_shared() || header.is_incomplete;
         if let Some((holder, _)) = held {
-            storing.notes.lock().apply(&mut log, store.is_shared());
+            storing.notes.lock().apply(&mut log, has_lag);
             self.send_tail(holder, &log, after, generation).await?;
         } else {
             let notes = storing.notes.lock();
-            notes.apply(&mut log, store.is_shared());
+            notes.apply(&mut log, has_lag);
             self.adopt(log, [&node, &header.node], generation, ended_at);
             drop(notes);
+            let counting = heard.max(header.generation + u64::from(header.is_incomplete));
+            self.registry.history().copies.lock().hear(start, counting);
             storing.headers.lock().insert(start, Some(header.clone()));
             if store.is_shared() && header.ended_ms.is_none() {
                 self.overlap.follow(start, upto);
             }
         }
-        let generation = Some(generation);
-        self.on_restored(start, &node, upto, ended_at, generation);
-        let call = Call::Restored { start, node, upto, ended_at, generation };
-        self.call_all(&call, self.answer_limit()).await;
+        self.announce_log_of(start, node, (upto, generation), ended_at).await;
         Ok(())
     }
 
@@ -326,39 +332,5 @@ impl HistoryService {
                 sent.map_err(|error| format!("cannot send a log to {holder}: {error}"))?;
         }
         Ok(())
-    }
-
-    pub(crate) fn on_restored(
-        &self,
-        start: Start,
-        node: &Arc<str>,
-        upto: u64,
-        ended_at: Time,
-        generation: Option<u64>,
-    ) {
-        let history = self.registry.history();
-        history.turn_on();
-        if start == history.start() {
-            return;
-        }
-        history.copies.lock().set_found(start, generation);
-        // The restored messages have missed the stamps that supersede them.
-        self.latest.begin_again();
-        let ages = self.storing.rules.lock().0.ages();
-        if ages.is_some_and(|(_, longest)| self.clock.now().since(ended_at) < longest) {
-            history.copies.lock().set_elsewhere(start, node, ended_at);
-        }
-        if !self.knows_all_starts() && !self.storing.stage.borrow().is_open {
-            // No subscriber has a position yet.
-            return history.progress.lock().learn(start, node, upto, ended_at);
-        }
-        self.subscribers.needs_marks.store(true, Ordering::Relaxed);
-        // An unread end lacks the topics without `store`.
-        if history.progress.lock().learn_restored(start, node, upto, ended_at) {
-            self.links()
-                .report_lost_history(&Gap::possible(Some(node.clone()), GapReason::MemberLost));
-        }
-        self.read_again();
-        self.note_doubt();
     }
 }

@@ -48,6 +48,11 @@ impl Roster {
         if self.is_outdated() { Vec::new() } else { starts }
     }
 
+    /// `None` like in `take_needed`.
+    pub(super) fn get(&self, start: Start) -> Option<&ListedStart> {
+        self.starts.iter().find(|it| it.start == start).filter(|_| !self.is_outdated())
+    }
+
     fn is_outdated(&self) -> bool {
         self.unlisted_ms.saturating_add(CLOCKS_DIFFER_MS) >= self.listed_ms
     }

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_pubsub::history::copies::HeldCopy;
 use waxwing_pubsub::history::log::LogChanges;
-use waxwing_pubsub::history::{SecondCopy, Start};
+use waxwing_pubsub::history::{Log, SecondCopy, Start};
 use waxwing_pubsub::once::WINDOW_MS;
 use waxwing_runtime::log;
 use waxwing_store::{Changes, Key, Section, SharedStore};
@@ -27,7 +27,7 @@ use crate::upkeep::UPKEEP_INTERVAL;
 
 /// Size of one write.
 const WRITE_BYTES: usize = 4 << 20;
-/// A log that a peer has in memory stays on this disk for so long. The peer stores it meanwhile.
+/// A log that a peer has in memory stays on this disk for so long, unless a deletion needs its rows.
 const UNRESTORED_TIME: Duration = Duration::from_secs(30);
 /// Another instance has so many ticks to read a row before the row is evicted.
 const UNREAD_TICKS: usize = 3;
@@ -40,6 +40,17 @@ struct Writer<'a> {
     /// The time of the newest row with keys, while the store may have one.
     keys_ms: Option<u64>,
     was_slow: bool,
+}
+
+/// The generation in the header of a copy. `None` for a copy that this node does not store.
+///
+/// The copy of a running start has confirmed messages before the store has them. So it is stored as
+/// an outdated copy, which also version 0.6.0 takes for incomplete. A database has the log itself.
+fn stored_generation(copy: &HeldCopy, is_shared: bool) -> Option<u64> {
+    if copy.is_closed {
+        return Some(copy.generation);
+    }
+    copy.generation.checked_sub(1).filter(|generation| *generation > 0 && !is_shared)
 }
 
 impl HistoryService {
@@ -75,6 +86,8 @@ impl HistoryService {
             if storing.is_used() && (is_tick || is_flush) {
                 writer.write_all(unread, self.clock.now() - began >= UNRESTORED_TIME).await;
             } else if storing.is_used() {
+                // Many small writes delay a publish less than one for each tick.
+                writer.add_copies(|copy| !copy.is_closed).await;
                 writer.write_own_log(unread).await;
             }
             if is_flush {
@@ -125,6 +138,14 @@ impl Writer<'_> {
     /// A stored deletion is not applied again, so its note is taken first and written last.
     async fn write_all(&mut self, unread: u64, clears_unrestored: bool) {
         let (service, now_ms) = (self.service, self.service.clock.unix_ms());
+        let has_unrestored = service.storing.headers.lock().values().any(Option::is_none);
+        if has_unrestored && (clears_unrestored || service.storing.notes.lock().has_new_deletions())
+        {
+            while let Err(error) = service.restore_abandoned(self.store).await {
+                service.storing.fail(error);
+                sleep(ERROR_PAUSE).await;
+            }
+        }
         let (has_deleted, notes) = {
             let mut notes = service.storing.notes.lock();
             if !self.store.is_shared() {
@@ -142,7 +163,7 @@ impl Writer<'_> {
             self.changes.rows.push((Section::OnceKeys.all().start, None));
         }
         self.write_own_log(if has_deleted { u64::MAX } else { unread }).await;
-        let copies = self.add_copies().await;
+        let copies = self.add_copies(|_| true).await;
         self.clear_dropped(clears_unrestored || has_deleted);
         self.changes.cleared.extend(notes.cleared);
         self.changes.rows.extend(notes.rows);
@@ -166,28 +187,28 @@ impl Writer<'_> {
         others.map(listed).collect()
     }
 
-    /// Adds the closed copies, and returns the last number of each one. A silent node's copy is
-    /// among them, because its host may be gone with the disk.
-    async fn add_copies(&mut self) -> BTreeMap<Start, u64> {
+    /// Adds the changes of some copies, and returns the last number of each one.
+    async fn add_copies(&mut self, is_selected: fn(&HeldCopy) -> bool) -> BTreeMap<Start, u64> {
         let (service, mut added) = (self.service, BTreeMap::new());
         let copies = &service.registry.history().copies;
-        let held: Vec<HeldCopy> = copies.lock().held().collect();
+        let held: Vec<HeldCopy> = copies.lock().held().filter(is_selected).collect();
         for copy in held.into_iter().filter(|it| !service.overlap.follows(it.start)) {
+            let Some(generation) = stored_generation(&copy, self.store.is_shared()) else {
+                copies.lock().leave_store(copy.start);
+                continue;
+            };
             let (rules, topics) = service.storing.rules.lock().clone();
-            let changes = copies.lock().log_mut(copy.start).and_then(|log| {
-                if !copy.is_closed {
-                    log.leave_store();
-                }
-                copy.is_closed.then(|| log.take_changes(&rules, &topics, u64::MAX))?
-            });
-            let Some(changes) = changes else { continue };
+            let take = |log: &mut Log| log.take_changes(&rules, &topics, u64::MAX);
+            let Some(changes) = copies.lock().log_mut(copy.start).and_then(take) else { continue };
             let at = Moment::of(service.clock);
             let (node, ended_at) = {
                 let copies = copies.lock();
                 (copies.name_of(copy.start).unwrap_or(copy.node), copies.ended_at(copy.start))
             };
             let ended_ms = Some(at.unix_ms_of(ended_at.unwrap_or(at.now)));
-            let header = Header { ended_ms, ..Header::of(&changes, &node, copy.generation) };
+            let is_incomplete = !copy.is_closed || copy.is_outdated;
+            let header =
+                Header { ended_ms, is_incomplete, ..Header::of(&changes, &node, generation) };
             added.insert(copy.start, changes.upto);
             self.add_log(copy.start, header, changes).await;
         }
@@ -227,7 +248,10 @@ impl Writer<'_> {
         let at = Moment::of(self.service.clock);
         let headers = &self.service.storing.headers;
         let former = headers.lock().get(&start).cloned().flatten().filter(|_| !is_new);
-        let ended_ms = former.as_ref().and_then(|it| it.ended_ms).or(header.ended_ms);
+        let has_same_end =
+            |it: &&Header| !it.is_incomplete || header.is_incomplete && items.is_empty();
+        let ended_ms = former.as_ref().filter(has_same_end).and_then(|it| it.ended_ms);
+        let ended_ms = ended_ms.or(header.ended_ms);
         let header = Header { ended_ms, ..header };
         let header_key = codec::key(Section::Headers, start, 0);
         if is_new && !self.store.is_shared() {

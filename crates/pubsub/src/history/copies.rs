@@ -11,6 +11,8 @@
 //!   begins a new generation.
 //! - **A spare copy** is the second one of an ended start. The member with the first copy has sent
 //!   it, and sends it to others before it stops. So this node may drop it when room is short.
+//! - **An outdated copy** has an earlier generation than the one that counts. It stays until this
+//!   node finds a better one (`versions`).
 //!
 //! Invariant: a copy with a generation has everything that its start confirmed with this generation
 //! and with all earlier ones.
@@ -22,6 +24,7 @@ mod restored;
 mod spare;
 #[cfg(test)]
 mod tests;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -32,7 +35,7 @@ use waxwing_base::types::Time;
 
 pub use self::cursor::Cursor;
 pub use self::known::End;
-pub(super) use self::known::OLD_AFTER;
+pub use self::known::OLD_AFTER;
 use self::known::{KnownStart, LogCopy};
 pub use self::plan::{Action, CopyPlan, KeeperCall};
 use waxwing_base::history_rules::HistoryRules;
@@ -114,9 +117,11 @@ pub struct Tail {
     /// Of this node's copy. `None` without one, and for the node's own log.
     pub generation: Option<u64>,
     pub topics: NewerTopics,
+    /// The copy is from a store, so it lacks the topics without `store`.
+    pub is_restored: bool,
 }
 
-/// A copy that counts, on this node.
+/// A copy on this node that counts, or has done so.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeldCopy {
     pub start: Start,
@@ -125,12 +130,21 @@ pub struct HeldCopy {
     /// The start has ended, so this node can send the copy to others.
     pub is_closed: bool,
     pub is_spare: bool,
+    /// A later generation counts.
+    pub is_outdated: bool,
 }
 
 impl Copies {
     /// Up to which number this node has a copy of the start's log.
     pub fn upto(&self, start: Start) -> Option<u64> {
         self.starts.get(&start)?.copy.as_ref().map(LogCopy::upto)
+    }
+
+    /// Like `upto`, for the node of the start. It must not continue a restored copy, which lacks
+    /// the topics without `store`.
+    pub fn upto_for_origin(&self, start: Start) -> Option<u64> {
+        let copy = self.starts.get(&start)?.copy.as_ref()?;
+        Some(if copy.log.is_restored() { 0 } else { copy.upto() })
     }
 
     /// Continues a copy, or begins it. Returns up to which number the copy is complete.
@@ -171,7 +185,8 @@ impl Copies {
             Sender::Origin | Sender::Holder => {}
         }
         // The copy of an empty log is still at its beginning.
-        if after == 0 && copy.upto() > 0 {
+        let is_replaced = sender == Sender::Origin && copy.log.is_restored();
+        if after == 0 && (copy.upto() > 0 || is_replaced) {
             match sender {
                 // What was confirmed with this generation must stay.
                 Sender::Origin if copy.generation == generation => return Err(AppendError::Closed),
@@ -242,6 +257,17 @@ impl Copies {
         counts
     }
 
+    /// Evicts all messages from the copies of ended starts. Returns whether there were any.
+    pub fn clear_ended(&mut self) -> bool {
+        let ended = self.starts.values_mut().filter(|known| known.ended.is_some());
+        let mut had_messages = false;
+        for log in ended.filter_map(|known| known.copy.as_mut()).flat_map(LogCopy::logs) {
+            had_messages |= !log.is_empty();
+            log.clear();
+        }
+        had_messages
+    }
+
     /// Drops all copies.
     pub(super) fn clear(&mut self) {
         self.starts.values_mut().for_each(|known| known.copy = None);
@@ -281,6 +307,7 @@ impl Copies {
             heard: known.heard,
             generation: copy.and_then(|copy| copy.generation),
             topics: copy.map(|copy| copy.log.topics_after(after, most)).unwrap_or_default(),
+            is_restored: copy.is_some_and(|copy| copy.log.is_restored()),
         }
     }
 
@@ -367,8 +394,8 @@ impl Copies {
         }
         let mut forgotten = self.forgotten;
         self.starts.retain(|_, known| {
-            let is_needed =
-                known.is_missing && may_return(&known.node) || !known.is_forgotten(age, now);
+            let is_awaited = known.is_missing && may_return(&known.node);
+            let is_needed = is_awaited || !known.is_past(age, now) || known.settle();
             forgotten = forgotten.max(known.end_to_remember(age, now).filter(|_| !is_needed));
             is_needed
         });
@@ -386,21 +413,27 @@ impl Copies {
         more
     }
 
-    /// The copies that count.
     pub fn held(&self) -> impl Iterator<Item = HeldCopy> {
         self.starts.iter().filter_map(|(start, known)| {
-            let copy = known.counting()?;
+            let (copy, node) = (known.copy.as_ref()?, known.node.clone());
             let (is_closed, is_spare) = (copy.is_closed, copy.first_holder.is_some());
-            let (node, generation) = (known.node.clone(), known.heard);
-            Some(HeldCopy { start: *start, node, generation, is_closed, is_spare })
+            let (start, generation) = (*start, copy.generation?);
+            let is_outdated = generation < known.heard;
+            Some(HeldCopy { start, node, generation, is_closed, is_spare, is_outdated })
         })
     }
 
-    /// The log of a copy that counts, to send it to another node. The number rises when this node
+    /// The log of a `held` copy, to send it to another node. The number rises when this node
     /// deletes messages from it. The other node then has to begin again.
     pub fn log(&self, start: Start) -> Option<(&Log, u64)> {
-        let copy = self.starts.get(&start)?.counting()?;
+        let copy = self.starts.get(&start)?.copy.as_ref().filter(|it| it.generation.is_some())?;
         Some((&copy.log, copy.deletions))
+    }
+
+    /// The last number and the generation of this node's copy, if that copy counts.
+    pub fn counting_end(&self, start: Start) -> Option<(u64, u64)> {
+        let known = self.starts.get(&start)?;
+        Some((known.counting()?.log.upto(), known.heard))
     }
 
     /// Number of copies, and the sum of their reports.

@@ -2,6 +2,7 @@
 //!
 //! - Of each start, one log counts: that of its node, or else the copy that its node has announced
 //!   last. Messages that only another copy lacks were never confirmed.
+//! - If only outdated copies answer, the client receives the messages of the longest, and a loss.
 //! - Messages of one start keep their order. Between starts, their stamps decide.
 //! - Messages behind the bound arrive live, so they are left out. Only a latest value is read
 //!   wherever it is.
@@ -58,6 +59,8 @@ pub struct Answers {
     pub recent: Arc<BTreeSet<Start>>,
     /// Starts whose end the reader has not read, because they run or have just ended.
     pub unread: Arc<BTreeSet<Start>>,
+    /// Starts that the reader has learned of after their end, and after its own beginning.
+    pub late: Arc<BTreeSet<Start>>,
     /// For how long the topic keeps messages.
     pub age: Duration,
     /// The topic's positions omit starts that ended before this time, in milliseconds since 1970.
@@ -68,6 +71,14 @@ pub struct Answers {
     pub is_incomplete: bool,
     /// Whether the reader has lost at least half of the nodes. They may be live and have the logs.
     pub is_cut_off: bool,
+}
+
+impl Answers {
+    /// Whether a later copy of the log has counted. It may have had further confirmed messages.
+    fn is_outdated(&self, log: &LogPart) -> bool {
+        let latest = self.heard.get(&log.start).map_or(0, |it| it.generation);
+        log.generation.is_some_and(|generation| generation < latest)
+    }
 }
 
 /// What all nodes together know of a start.
@@ -163,22 +174,22 @@ pub struct MissedMessages {
 /// find of a start. After a loss, the position includes the lost messages, so that the client
 /// learns of each loss once.
 pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
-    let mut logs = counting(std::mem::take(&mut answers.parts), &answers);
+    let mut logs = best_versions(std::mem::take(&mut answers.parts), &answers);
     // Without a bound, the messages of an unknown start may be missing.
     let mut losses =
         Vec::from_iter((answers.is_incomplete && wanted.upto.is_none()).then_some(Loss::NoAnswer));
+    let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
     let (mut wanted, mut beyond) = (Cow::Borrowed(wanted), Position::default());
     let mut value_stamp = None;
     if wanted.since == Since::Latest {
         if let Some(upto) = &mut wanted.to_mut().upto {
             beyond = extend_to_values(upto, &logs);
         }
-        let highest = logs.values().map(|log| log.items.highest).max().unwrap_or_default();
         losses.extend(select_value(&mut logs, highest));
         value_stamp = highest.non_zero();
     }
     let (wanted, keys) = (&*wanted, repeats::keys(logs.values(), &wanted));
-    let reader = Reader { answers: &answers, wanted };
+    let reader = Reader { answers: &answers, wanted, highest };
     let known = wanted.position().into_iter().chain(&wanted.upto).flat_map(Position::iter);
     let starts = known.map(|(start, _)| start).chain(answers.heard.keys().copied());
     let starts: BTreeSet<Start> = starts.chain(logs.keys().copied()).collect();
@@ -231,21 +242,21 @@ pub(crate) fn follow(position: Option<&Position>, batches: &[Arc<Batch>]) -> boo
     })
 }
 
-/// The log that counts for each start.
-fn counting(parts: Vec<LogPart>, Answers { heard, age, .. }: &Answers) -> BTreeMap<Start, LogPart> {
+/// For each start, the log that counts, or else the longest outdated copy.
+fn best_versions(parts: Vec<LogPart>, answers: &Answers) -> BTreeMap<Start, LogPart> {
     // Two nodes with the same copy may have evicted different messages.
     let rank = |log: &LogPart| {
-        (log.generation.is_none(), log.generation, log.upto, Reverse(log.items.floor))
+        let generation = log.generation.filter(|_| !answers.is_outdated(log));
+        (log.generation.is_none(), generation, log.upto, Reverse(log.items.floor))
     };
     let mut logs = BTreeMap::<Start, LogPart>::new();
     for mut part in parts {
-        let known = heard.get(&part.start);
         // The holder of a copy judges by the longest age of all topics.
-        let is_old = known.and_then(|it| it.ended_ago) >= Some(*age + OLD_AFTER);
-        part.is_old |= part.generation.is_some() && is_old;
-        let latest = known.map_or(0, |it| it.generation);
-        let counts = part.generation.is_none_or(|generation| generation >= latest);
-        if counts && logs.get(&part.start).is_none_or(|log| rank(log) < rank(&part)) {
+        let ended_ago = answers.heard.get(&part.start).and_then(|it| it.ended_ago);
+        part.is_old |= part.generation.is_some() && ended_ago >= Some(answers.age + OLD_AFTER);
+        // A node that has not answered may have the copy that counts.
+        let is_served = !answers.is_outdated(&part) || !answers.is_incomplete;
+        if is_served && logs.get(&part.start).is_none_or(|log| rank(log) < rank(&part)) {
             logs.insert(part.start, part);
         }
     }

@@ -62,6 +62,11 @@ struct StartProgress {
     /// The start ended long ago, so the positions of all topics omit it. If its node was only
     /// silent, it may come back, and continues where it was.
     is_omitted: bool,
+    /// This node has learned of the start after its end, when it could have subscribers.
+    is_late: bool,
+    /// The end of a late start has never been read. A topic's position omits the start until the
+    /// topic's subscribers are behind.
+    is_hidden: bool,
     /// Number of signs of life so far.
     heard: u64,
     /// Time of the last one. `None` for a start that had ended before this node began.
@@ -74,6 +79,8 @@ struct StartProgress {
 struct NodeProgress {
     /// The newest start. `None` if the node's version has no history.
     start: Option<Start>,
+    /// The newest start that has left `Progress::starts`.
+    forgotten: Option<Start>,
     /// The last marker that counted.
     ticket: u64,
     is_doubted: bool,
@@ -106,6 +113,8 @@ pub struct UnreadEnd {
     pub is_live: bool,
     /// Everything up to this number has arrived. Some topics are further.
     pub upto: u64,
+    /// This is the first read after `Progress::learn_late`.
+    pub is_late: bool,
     doubts: u64,
     heard: u64,
 }
@@ -118,7 +127,7 @@ impl StartProgress {
     /// The start has not ended, because its node has sent something.
     fn hear(&mut self, now: Time) {
         self.ended = None;
-        self.is_omitted = false;
+        (self.is_omitted, self.is_hidden) = (false, false);
         self.heard += 1;
         self.heard_at = Some(now);
     }
@@ -185,7 +194,8 @@ impl Progress {
         };
         let mut position = Position::default();
         for start in self.starts.iter().filter(|start| !start.is_omitted) {
-            if !start.ended.is_some_and(is_old) && start.coverage.has(topic) {
+            let is_hidden = start.is_hidden && !start.recent.contains_key(topic);
+            if !start.ended.is_some_and(is_old) && start.coverage.has(topic) && !is_hidden {
                 position.set(start.start, start.of(topic));
             }
         }
@@ -255,6 +265,11 @@ impl Progress {
     /// The starts whose end this node has not read.
     pub fn unread(&self) -> BTreeSet<Start> {
         self.starts.iter().filter(|it| it.ended.is_none()).map(|it| it.start).collect()
+    }
+
+    /// The starts from `learn_late`.
+    pub fn late(&self) -> BTreeSet<Start> {
+        self.starts.iter().filter(|it| it.is_late).map(|it| it.start).collect()
     }
 
     /// The starts that have sent something since this time.
@@ -334,6 +349,7 @@ impl Progress {
                 node: start.node.clone(),
                 is_live,
                 upto: start.upto,
+                is_late: start.is_hidden,
                 doubts: node.map_or(0, |node| node.doubts),
                 heard: start.heard,
             })
@@ -351,7 +367,7 @@ impl Progress {
             start.heard_at = Some(now);
         }
         let is_over = !end.is_live && start.heard == end.heard;
-        start.ended = is_over.then_some(now);
+        (start.ended, start.is_hidden) = (is_over.then_some(now), false);
         let node = self.nodes.entry(end.node.clone()).or_default();
         // A node that comes back may not know of the subscriptions since.
         if node.start.is_none_or(|newest| newest == end.start) {
@@ -369,6 +385,7 @@ impl Progress {
         let start = self.start(start, node);
         start.advance(upto);
         start.ended.get_or_insert(ended);
+        start.is_hidden = false;
     }
 
     /// Like `learn`, for a start of another instance, whose stored log still grows.
@@ -376,43 +393,58 @@ impl Progress {
         let start = self.start(start, &OTHER_INSTANCE.into());
         if *start.node == *OTHER_INSTANCE {
             start.advance(upto);
-            (start.ended, start.is_omitted, start.coverage) = (Some(now), false, coverage);
+            (start.ended, start.coverage) = (Some(now), coverage);
+            (start.is_omitted, start.is_hidden) = (false, false);
         }
     }
 
-    /// Like `learn`, for a log that a node has restored. If this node has followed the start, it
-    /// reads the end again. Returns whether it had not read the end yet.
-    pub fn learn_restored(
-        &mut self,
-        start: Start,
-        node: &Arc<str>,
-        upto: u64,
-        ended: Time,
-    ) -> bool {
-        let Some(known) = self.starts.iter_mut().find(|one| one.start == start) else {
-            self.learn(start, node, upto, ended);
-            return false;
-        };
-        let was_unread = known.ended.is_none();
-        known.ended.take_if(|_| known.upto < upto);
-        was_unread
+    /// Adds an ended start whose messages the subscribers may need. Its end is unread.
+    pub fn learn_late(&mut self, start: Start, node: &Arc<str>) {
+        if self.index(start).is_err() {
+            let start = self.start(start, node);
+            (start.is_late, start.is_hidden) = (true, true);
+        }
+        debug_assert!(self.is_consistent());
+    }
+
+    /// Whether this node follows the start, or has done so until it was old.
+    pub fn has_followed(&self, start: Start, node: &str) -> bool {
+        let forgotten = self.nodes.get(node).and_then(|node| node.forgotten);
+        self.index(start).is_ok() || forgotten >= Some(start)
+    }
+
+    /// A node has the start's log up to this number. If that is further than this node has read,
+    /// the end is unread again.
+    pub fn find_end(&mut self, start: Start, upto: u64) {
+        if let Ok(known) = self.index(start).map(|at| &mut self.starts[at]) {
+            known.ended.take_if(|_| known.upto < upto);
+        }
     }
 
     /// Starts that ended before this time leave all positions.
     pub fn forget_ended(&mut self, before: Time) {
-        let nodes = &self.nodes;
+        let nodes = &mut self.nodes;
         self.starts.retain_mut(|start| {
             start.is_omitted |= start.ended.is_some_and(|ended| ended < before);
-            let may_return =
-                |node: &NodeProgress| node.start.is_none_or(|newest| newest == start.start);
-            !start.is_omitted || nodes.get(&start.node).is_some_and(may_return)
+            if !start.is_omitted {
+                return true;
+            }
+            let node = nodes.get_mut(&start.node);
+            let may_return = node.is_some_and(|it| it.start.is_none_or(|it| it == start.start));
+            if !may_return {
+                let forgotten = &mut nodes.entry(start.node.clone()).or_default().forgotten;
+                *forgotten = Some(start.start).max(*forgotten);
+            }
+            may_return
         });
     }
 
-    /// The starts are sorted, and only a doubted node has missed or lost something.
+    /// The starts are sorted, the end of a hidden start is unread, and only a doubted node has missed
+    /// or lost something.
     fn is_consistent(&self) -> bool {
         let is_sure = |node: &NodeProgress| !node.has_lost && node.missed.is_empty();
         self.starts.is_sorted_by(|one, next| one.start < next.start)
+            && self.starts.iter().all(|start| !start.is_hidden || start.ended.is_none())
             && self.nodes.values().all(|node| node.is_doubted || is_sure(node))
     }
 
@@ -433,6 +465,8 @@ impl Progress {
                     recent,
                     ended,
                     is_omitted,
+                    is_late: false,
+                    is_hidden: false,
                     heard,
                     heard_at,
                     coverage: Coverage::default(),

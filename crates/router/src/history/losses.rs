@@ -72,6 +72,11 @@ impl Router {
     /// No log has these messages any more. The subscribers of topics with history get the gap too,
     /// each for its own ones of the gap's topics.
     pub(crate) fn report_lost_history(&self, gap: &Gap) {
+        self.report_lost_history_if(gap, |_| true);
+    }
+
+    /// Like `report_lost_history`, for the topics whose rules `is_lost` selects.
+    pub(super) fn report_lost_history_if(&self, gap: &Gap, is_lost: impl Fn(Keep) -> bool) {
         let history = self.registry.history();
         for mailbox in self.mailboxes.read().iter() {
             if mailbox.wants_each_match() || mailbox.is_member() {
@@ -82,7 +87,7 @@ impl Router {
                 .topics
                 .iter()
                 .filter(|topic| gap.topics.is_empty() || gap.topics.contains(topic));
-            let lost = named.filter(|topic| history.keep(topic).is_some());
+            let lost = named.filter(|topic| history.keep(topic).is_some_and(&is_lost));
             let lost: Vec<Topic> = lost.cloned().collect();
             if !lost.is_empty() {
                 let topics = PeerState::named_topics(lost);

@@ -10,11 +10,11 @@ use super::OMITTED_AFTER;
 use crate::history::log::{Log, LogReport};
 use crate::history::position::Start;
 
-/// A copy that does not count is dropped after this time without a new part.
+/// A copy that has never counted is dropped after this time without a new part.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 /// A copy is old after the longest age and this time. Nodes notice the end of a start at different
 /// times, so this is shorter than `OMITTED_AFTER`.
-pub(in crate::history) const OLD_AFTER: Duration = Duration::from_secs(30);
+pub const OLD_AFTER: Duration = Duration::from_secs(30);
 /// Positions of clients may have a start for this many ages after its end.
 const AGES_NEEDED: u32 = 3;
 
@@ -95,13 +95,19 @@ impl KnownStart {
         self.copy.as_ref().filter(|copy| copy.generation == Some(self.heard))
     }
 
+    /// No copy has a higher generation than the one that counts, and no missing start has that copy.
+    pub(super) fn is_consistent(&self) -> bool {
+        let generation = self.copy.as_ref().and_then(|copy| copy.generation);
+        generation <= Some(self.heard) && !(self.is_missing && self.counting().is_some())
+    }
+
     /// Evicts old messages. Returns whether there are more.
     pub(super) fn expire(&mut self, age: Duration, now: Time) -> bool {
         self.is_old = self.ended_at().is_some_and(|at| now.since(at) >= age + OLD_AFTER);
-        let counts = self.counting().is_some();
+        debug_assert!(self.is_consistent(), "{self:?}");
         let Some(copy) = &mut self.copy else { return false };
         let idle_since = *copy.idle_since.get_or_insert(now);
-        if !counts && now.since(idle_since) >= IDLE_MAX {
+        if copy.generation.is_none() && now.since(idle_since) >= IDLE_MAX {
             self.copy = None;
             return false;
         }
@@ -110,10 +116,17 @@ impl KnownStart {
     }
 
     /// Whether no position needs the start any more.
-    pub(super) fn is_forgotten(&self, age: Duration, now: Time) -> bool {
-        let needed = age * AGES_NEEDED + OMITTED_AFTER;
-        self.ended_at().is_some_and(|at| now.since(at) >= needed)
-            && self.copy.as_ref().is_none_or(|copy| !copy.log.is_needed())
+    pub(super) fn is_past(&self, age: Duration, now: Time) -> bool {
+        self.ended_at().is_some_and(|at| now.since(at) >= age * AGES_NEEDED + OMITTED_AFTER)
+    }
+
+    /// Stops waiting for the log. An outdated copy counts from here on, for its latest values.
+    /// Returns whether a copy is still needed.
+    pub(super) fn settle(&mut self) -> bool {
+        self.is_missing = false;
+        let Some(copy) = &mut self.copy else { return false };
+        copy.generation = copy.generation.and(Some(self.heard));
+        copy.log.is_needed()
     }
 }
 

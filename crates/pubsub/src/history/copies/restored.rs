@@ -10,7 +10,7 @@ use waxwing_base::types::Time;
 use super::{Copies, End, KnownStart, Log, LogCopy, Start};
 
 impl Copies {
-    /// Makes a log from the store the copy that counts. `name` is the node in its header.
+    /// Makes a log from the store this node's copy. `name` is the node in its header.
     pub fn adopt(
         &mut self,
         log: Log,
@@ -21,18 +21,20 @@ impl Copies {
     ) {
         let start = log.start();
         let known = self.starts.entry(start).or_insert_with(|| KnownStart::new(node));
-        (known.inherited_end, known.is_missing) = (Some(ended_at), false);
+        let generation = generation.max(1);
+        known.inherited_end = Some(ended_at);
+        known.is_missing &= generation < known.heard;
         known.name = name.clone();
         known.ended.get_or_insert(noticed);
         if known.counting().is_none() {
-            known.heard = known.heard.max(generation).max(1);
+            known.heard = known.heard.max(generation);
             let copy = known.copy.insert(LogCopy::new(start, 0));
-            (copy.log, copy.generation, copy.is_closed) = (log, Some(known.heard), true);
+            (copy.log, copy.generation, copy.is_closed) = (log, Some(generation), true);
         }
     }
 
     /// Notes that no live node has the start's log with this generation or a later one.
-    /// An earlier copy stops counting, and positions from before `noticed` cause a loss.
+    /// An earlier copy is outdated, and positions from before `noticed` cause a loss.
     pub fn set_missing(
         &mut self,
         start: Start,
@@ -49,7 +51,7 @@ impl Copies {
         }
     }
 
-    /// Lists an ended start whose log another node has, so that reads miss it without that node.
+    /// Lists an ended start that other nodes know, so that reads miss its log without them.
     pub fn set_elsewhere(&mut self, start: Start, node: &Arc<str>, ended_at: Time) {
         let inherited_end =
             (!injected_bugs::is(InjectedBug::EndOfStartForgotten)).then_some(ended_at);
@@ -57,7 +59,12 @@ impl Copies {
         self.starts.entry(start).or_insert_with(new);
     }
 
-    /// Another node has restored the log of this start. `None` if it has named no generation.
+    /// A copy of this generation has counted. Does nothing for a start that this node does not list.
+    pub fn hear(&mut self, start: Start, generation: u64) {
+        self.starts.entry(start).and_modify(|known| known.heard = known.heard.max(generation));
+    }
+
+    /// Another node has the log of this start. `None` if it has named no generation.
     pub fn set_found(&mut self, start: Start, generation: Option<u64>) {
         self.starts.entry(start).and_modify(|known| {
             known.is_missing &= generation.is_some_and(|it| it < known.heard);
@@ -78,8 +85,8 @@ impl Copies {
         self.log_mut(start).into_iter().for_each(Log::leave_store);
     }
 
-    /// Evicts all messages of restored logs.
-    pub fn clear_restored(&mut self) {
-        self.logs().filter(|log| log.is_restored()).for_each(Log::clear);
+    /// Whether a copy is from a store.
+    pub fn has_restored(&mut self) -> bool {
+        self.logs().any(|log| log.is_restored())
     }
 }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use waxwing_base::injected_bugs::{self, InjectedBug};
 
-use super::{Answers, LogPart, Loss, ReadRange, Since, Source, Start, StartInfo};
+use super::{Answers, LogPart, Loss, ReadRange, Since, Source, Stamp, Start, StartInfo};
+use crate::Batch;
 use crate::history::copies::OLD_AFTER;
 use crate::history::log::NOT_STORED;
 
@@ -18,6 +19,8 @@ pub(super) enum Evidence {
     Short(LogPart),
     /// Like `Short`, but the copy may still grow, or a silent node may have a longer one.
     Unfinished(LogPart),
+    /// The copy that counts is missing, and this one may lack confirmed messages.
+    Outdated(LogPart),
     /// A restored log that has not stored the topic.
     Unstored(LogPart),
     /// No copy has ever counted, so no message is confirmed. Like `Short`, with an empty copy.
@@ -34,6 +37,7 @@ impl Evidence {
             Self::Complete(log)
             | Self::Short(log)
             | Self::Unfinished(log)
+            | Self::Outdated(log)
             | Self::Unstored(log) => Some(log),
             Self::Uncopied | Self::Silent | Self::Lost => None,
         }
@@ -44,14 +48,18 @@ impl Evidence {
 pub(super) struct Reader<'a> {
     pub(super) answers: &'a Answers,
     pub(super) wanted: &'a ReadRange,
+    /// The stamp of the topic's latest value. 0 for a topic without `latest`.
+    pub(super) highest: Stamp,
 }
 
 impl Reader<'_> {
-    /// `log` is the one that counts.
+    /// `log` is the best version that a node has.
     pub(super) fn classify(&self, start: Start, log: Option<LogPart>) -> Evidence {
         let Answers { recent, unread, is_incomplete, is_cut_off, .. } = self.answers;
         let (has, bound) = self.numbers(start);
-        let Some(log) = log else {
+        let is_useless =
+            |it: &LogPart| self.answers.is_outdated(it) && it.items.floor == NOT_STORED;
+        let Some(log) = log.filter(|it| !is_useless(it)) else {
             let generation = self.info(start).map(|it| it.generation);
             let is_uncopied = generation.map_or(bound.is_some(), |it| it == 0);
             let is_open = recent.contains(&start) || is_uncopied && unread.contains(&start);
@@ -62,7 +70,9 @@ impl Reader<'_> {
             };
         };
         let is_short = log.generation.is_some() && bound > has && bound > Some(log.upto);
-        if is_short && (*is_incomplete || unread.contains(&start)) {
+        if self.answers.is_outdated(&log) {
+            Evidence::Outdated(log)
+        } else if is_short && (*is_incomplete || unread.contains(&start)) {
             Evidence::Unfinished(log)
         } else if log.items.floor == NOT_STORED {
             Evidence::Unstored(log)
@@ -89,6 +99,13 @@ impl Reader<'_> {
             Evidence::Silent | Evidence::Lost => {
                 lacks_some || self.may_miss_listed(start, oldest_ms)
             }
+            // A client that has been connected since the end has received the loss already.
+            Evidence::Outdated(log) => {
+                let may_have_left = lacks_some && self.ended_after_client(start).is_none();
+                bound > has.max(Some(log.upto))
+                    || may_have_left
+                    || self.may_miss_listed(start, oldest_ms)
+            }
             // The log may have continued behind its stored end, so no number proves anything.
             Evidence::Unstored(log) if self.wanted.position().is_some() => {
                 let was_away = self.was_away(start);
@@ -100,7 +117,12 @@ impl Reader<'_> {
             }
             Evidence::Unstored(_) => self.may_miss_listed(start, oldest_ms),
         };
-        let may_answer = matches!(evidence, Evidence::Unfinished(_) | Evidence::Silent);
+        let may_answer = match evidence {
+            Evidence::Outdated(_) => {
+                self.answers.is_cut_off || self.answers.recent.contains(&start)
+            }
+            other => matches!(other, Evidence::Unfinished(_) | Evidence::Silent),
+        };
         is_lost.then_some(if may_answer { Loss::NoAnswer } else { Loss::UnknownStart })
     }
 
@@ -122,7 +144,9 @@ impl Reader<'_> {
     ) -> Option<(Source, Option<Loss>)> {
         let (has, bound) = self.numbers(start);
         let (end, log) = match evidence {
-            Evidence::Complete(log) | Evidence::Unfinished(log) => (bound.unwrap_or(log.upto), log),
+            Evidence::Complete(log) | Evidence::Unfinished(log) | Evidence::Outdated(log) => {
+                (bound.unwrap_or(log.upto), log)
+            }
             Evidence::Short(log) => (log.upto, log),
             other => {
                 let number = match other {
@@ -135,15 +159,26 @@ impl Reader<'_> {
             }
         };
         let ended_later = self.ended_after_client(start).filter(|_| log.generation.is_some());
-        if !self.needs(&log, ended_later) {
+        // A position omits no start with such a message, unless its node did not know the start.
+        let is_new = |batch: &Batch| {
+            let is_value = self.highest.non_zero().is_some_and(|it| !batch.precedes(it));
+            batch.head().time_ms >= self.answers.omitted_ms
+                || is_value && self.answers.late.contains(&start)
+        };
+        let was_unknown = has.is_none()
+            && (ended_later == Some(false) || self.has_later(start))
+            && (log.items.more || log.items.batches.iter().any(|batch| is_new(batch)));
+        if !was_unknown && !self.needs(&log, ended_later) {
             return Some((Source::without_messages(start, bound?), None));
         }
-        let (mut source, loss) = Source::new(log, end, self.wanted);
-        if has.is_none() && self.has_later(start) {
-            // Nodes that learned of the start after its end can't tell what the client has. It
-            // receives the messages that are left, but no loss.
-            source.batches.retain(|(batch, _)| batch.head().time_ms >= self.answers.omitted_ms);
-            return Some((source, None));
+        let (mut source, mut loss) = Source::new(log, end, self.wanted);
+        if was_unknown || has.is_none() && self.has_later(start) {
+            // The client may have the other messages, and a later value.
+            source.batches.retain(|(batch, _)| is_new(batch));
+            let new = source.batches.len();
+            source.batches.retain(|(batch, _)| !batch.precedes(self.highest));
+            let skipped = (source.batches.len() < new).then_some(Loss::UnknownStart);
+            loss = skipped.or(loss).filter(|_| was_unknown);
         }
         Some((source, loss))
     }

@@ -285,7 +285,7 @@ fn client_from_before_a_start_needs_its_messages() {
     let (live, mut ended) = (model(1, [10, 20, 30]), model(2, [40, 50, 60]));
     let returns = |has, ended: &StartModel| {
         let since = Since::Position(position([(live.start, has)]));
-        let mut answers = Answers::default();
+        let mut answers = Answers { omitted_ms: 61, ..Answers::default() };
         [&live, ended].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
         answers.parts.iter_mut().for_each(|part| part.is_old = part.start == ended.start);
         // The live node had published two messages when it noticed the end.
@@ -305,6 +305,29 @@ fn client_from_before_a_start_needs_its_messages() {
     assert_eq!(returns(1, &ended), (vec![20, 30], Some(Loss::UnknownStart)));
 }
 
+/// The client's node has never heard of the start, and the position is from after the start's end.
+#[test]
+fn position_without_recent_start_needs_its_messages() {
+    let (live, mut ended) = (model(1, [10, 20, 30]), model(2, [40, 50, 60]));
+    ended.case.holder = Holder::Copy(255);
+    for (omitted_ms, keeps, expected) in [
+        (0, KEEPS_ALL, (vec![40, 50, 60], None)),
+        (0, 1, (vec![60], Some(Loss::Evicted))),
+        (45, KEEPS_ALL, (vec![50, 60], None)),
+        (61, 1, (vec![], None)),
+    ] {
+        ended.case.keeps = keeps;
+        let since = Since::Position(position([(live.start, 3)]));
+        let mut answers = Answers { omitted_ms, ..Answers::default() };
+        [&live, &ended].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+        heard(&mut answers, ended.start).ended = position([(live.start, 2)]);
+        let upto = Some(position([(live.start, 3), (ended.start, 3)]));
+        let missed = merge(answers, &ReadRange { since, upto, most: u32::MAX });
+        let times: Vec<u64> = missed.batches.iter().map(|it| it.head().time_ms).collect();
+        assert_eq!((times, missed.loss), expected, "{omitted_ms} {keeps}");
+    }
+}
+
 /// All nodes that noticed the end of the first start have restarted since. The client's topic was
 /// quiet, so its position has none of the present starts of these nodes.
 #[test]
@@ -313,7 +336,7 @@ fn client_with_later_start_has_lost_nothing() {
     (old.case.keeps, old.case.holder) = (1, Holder::Copy(255));
     let returns = |node_of_new: &str| {
         let since = Since::Position(position([(new.start, 3)]));
-        let mut answers = Answers::default();
+        let mut answers = Answers { omitted_ms: 31, ..Answers::default() };
         [&old, &new].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
         let known = heard(&mut answers, old.start);
         (known.node, known.ended) = ("a".into(), position([(origin(9).start(), 5)]));
