@@ -68,7 +68,7 @@ enum Arguments {
         #[arg(long)]
         log: bool,
     },
-    /// Run each short order of troubles as a scenario, and fail if one breaks history's promise.
+    /// Run each short order of troubles as a scenario, and fail on a blocking finding.
     Orders {
         /// Limit for the steps of an order.
         #[arg(default_value_t = 4)]

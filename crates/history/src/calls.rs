@@ -46,7 +46,7 @@ impl PeerCalls for HistoryCaller {
 
 /// Whether an answer waits until this node's store has its copies and its roster.
 #[derive(Debug, Clone, Copy)]
-enum Write {
+enum StoreWait {
     None,
     /// For a moment.
     Wanted,
@@ -73,13 +73,13 @@ impl CallHandler for HistoryCallHandler {
             };
             let is_deletion = matches!(call, Call::Delete(..));
             let is_prepared = !is_deletion || service.before_deletion().await;
-            let write = service.write_for(&from, &call);
+            let wait = service.store_wait(&from, &call);
             let reply = service.answer_call(&from, call);
-            match write {
-                Write::None => {}
-                Write::Wanted => service.store_roster().await,
-                Write::Required if service.storing.flush().await => {}
-                Write::Required => return refused("the store does not have the copy".into()),
+            match wait {
+                StoreWait::None => {}
+                StoreWait::Wanted => service.until_copies_stored().await,
+                StoreWait::Required if service.storing.flush().await => {}
+                StoreWait::Required => return refused("the keeper has not stored its copy".into()),
             }
             if is_deletion && !(service.deletions_are_durable().await && is_prepared) {
                 return refused(
@@ -92,21 +92,21 @@ impl CallHandler for HistoryCallHandler {
 }
 
 impl HistoryService {
-    fn write_for(&self, from: &NodeName, call: &Call) -> Write {
+    fn store_wait(&self, from: &NodeName, call: &Call) -> StoreWait {
         let copies = || self.registry.history().copies.lock();
         match call {
             Call::Counts { start, counting }
                 if copies().generation(*start) < counting.generation =>
             {
-                Write::Wanted
+                StoreWait::Wanted
             }
             // See `until_keeper_has_stored`.
-            Call::Counts { counting, .. } if *counting.keeper == *self.node => Write::Required,
+            Call::Counts { counting, .. } if *counting.keeper == *self.node => StoreWait::Required,
             // The caller may have started again. It then leaves its log to this node.
             Call::Notes if copies().held().any(|copy| *copy.node == *from.as_str()) => {
-                Write::Wanted
+                StoreWait::Wanted
             }
-            _ => Write::None,
+            _ => StoreWait::None,
         }
     }
 
@@ -236,9 +236,8 @@ impl HistoryService {
                     // The holder may have been stopped during a deletion.
                     if ends(&copies) != former
                         && let Some(log) = copies.log_mut(start)
-                        && let Some(first) = log.lowest_stamp()
                     {
-                        notes.apply_since(log, first);
+                        notes.apply_to_copy(log);
                     }
                     // Of two first copies, the one on the member with the lower name stays the
                     // first. But that member may not have heard that a later copy replaces its own.
@@ -257,11 +256,18 @@ impl HistoryService {
                 let is_here = *counting.keeper == *self.name.as_str();
                 history.progress.lock().hear_of(start, &counting.node, self.clock.now());
                 self.note_doubt();
-                if history.copies.lock().set_counting(start, &counting, is_here) {
-                    Reply::Counts
-                } else {
-                    Reply::Refused("this node does not have the copy".to_owned())
+                let (notes, mut copies) = (self.storing.notes.lock(), history.copies.lock());
+                let is_new = copies.generation(start) < counting.generation;
+                if !copies.set_counting(start, &counting, is_here) {
+                    return Reply::Refused("this node does not have the copy".to_owned());
                 }
+                // The node of the start may have been cut off during a deletion.
+                copies
+                    .log_mut(start)
+                    .filter(|_| is_new)
+                    .into_iter()
+                    .for_each(|it| notes.apply_to_copy(it));
+                Reply::Counts
             }
             Call::Tail { start, after } if start == history.start() => {
                 let log = history.own.lock();

@@ -2,7 +2,8 @@
 //!
 //! Each live node deletes from its own log, and from copies of starts that are not live. A deletion
 //! is an entry of the log, so the copies of live starts follow in order. A node answers when its
-//! keeper and the keeper's store have followed. So the messages don't come back if the node then dies.
+//! keeper and the keeper's store have followed. So the messages don't come back if the node then
+//! dies.
 //!
 //! If one message with a key is deleted, a second round takes the key to all nodes. They delete its
 //! repeats, and publish no further one.

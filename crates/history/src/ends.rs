@@ -21,7 +21,7 @@ use waxwing_base::types::{NodeName, Time};
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::history::copies::{End, Tail};
 use waxwing_pubsub::history::log::NewerTopics;
-use waxwing_pubsub::history::progress::UnreadEnd;
+use waxwing_pubsub::history::progress::{LateStart, UnreadEnd};
 use waxwing_pubsub::{Gap, GapReason};
 use waxwing_runtime::supervise::YieldBudget;
 
@@ -55,7 +55,7 @@ impl HistoryService {
         let ends = self.registry.history().progress.lock().unread_ends(&live);
         let is_unread = |start: &Start| ends.iter().any(|end| end.start == *start && !end.is_live);
         self.subscribers.missing_ends.lock().retain(is_unread);
-        if ends.iter().any(|end| end.is_late) {
+        if ends.iter().any(|end| end.late.is_some()) {
             // A position from after this call shows that its client may have later messages.
             self.close_ended_copies();
         }
@@ -106,7 +106,7 @@ impl HistoryService {
         if let Some(upto) = upto {
             let mut progress = self.registry.history().progress.lock();
             progress.end_is_read(end, upto, self.clock.now());
-            self.subscribers.needs_marks.fetch_or(end.is_late, Ordering::Relaxed);
+            self.subscribers.needs_marks.fetch_or(end.late.is_some(), Ordering::Relaxed);
         }
     }
 
@@ -194,11 +194,11 @@ impl HistoryService {
     /// node with the log. Returns up to which number the log goes.
     async fn catch_up_from(&self, node: &NodeName, end: &UnreadEnd, mut tail: Tail) -> Option<u64> {
         let mut budget = YieldBudget::new(self.clock);
-        if tail.is_restored {
+        if tail.is_restored && end.late != Some(LateStart::Forgotten) {
             self.links().report_unstored_history(&lost(end, GapReason::MemberLost));
         }
         // The floor of a late start can be from before all subscriptions.
-        let (mut after, mut is_reported) = (end.upto, end.is_late);
+        let (mut after, mut is_reported) = (end.upto, end.late.is_some());
         loop {
             let NewerTopics { topics, upto, more, floor } = tail.topics;
             if floor > end.upto && !is_reported {

@@ -17,7 +17,7 @@ use waxwing_pubsub::mailbox::Fill;
 pub(super) use self::decisions::Deadlines;
 use self::decisions::answer;
 use super::fill::{OpenHole, Page};
-use super::reads::lost;
+use super::reads::{lost, with_doubt};
 use super::{HistoryService, Round};
 
 /// How long a client that returns waits for its answer. Phoenix clients give up after 10 s.
@@ -195,9 +195,9 @@ impl HistoryService {
             let unsure = (!is_settled).then_some(Loss::NoAnswer);
             // Only a client that returns learns of these doubts. A mailbox reads again for others.
             let doubt = unsure.or_else(|| self.unlinked_loss(&join.topic, &join.has()));
-            let doubt = doubt.filter(|_| join.is_return).or(unwitnessed);
+            let loss = with_doubt(missed.loss, unwitnessed).or(doubt.filter(|_| join.is_return));
             let (start, fill) =
-                answer(join, hole.as_ref().map(|it| &it.hole), &missed, doubt, &mut page);
+                answer(join, hole.as_ref().map(|it| &it.hole), &missed, loss, &mut page);
             if let Some((hole, fill)) = hole.zip(fill) {
                 hole.fill(fill);
             }

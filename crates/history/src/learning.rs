@@ -1,7 +1,7 @@
 //! Finds the starts that this node has missed: before it began, and while it was cut off.
 //!
-//! This node *meets* its peers when the members change, and every few seconds. It applies their
-//! deletions, and compares their starts and copies with its own. `decisions` has the rules.
+//! This node *meets* its peers when the members change, and every few seconds. It applies the
+//! deletions of new peers, and compares all starts and copies with its own. `decisions` has the rules.
 //!
 //! Invariant: a position has a start only if its client has the start's messages up to that number,
 //! does not need them, or has received a gap. A client whose position lacks a start receives its
@@ -11,6 +11,7 @@ mod decisions;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -32,7 +33,8 @@ use crate::upkeep::UPKEEP_INTERVAL;
 
 /// How long this node waits for members that don't answer.
 const LEARN_MAX: Duration = Duration::from_secs(5);
-/// A start can begin and end without a change of the members, if this node is frozen meanwhile.
+/// Time between two meetings. If this node is frozen, a start can begin and end without a change of
+/// its members.
 const MEETING_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
@@ -41,13 +43,18 @@ pub(crate) struct Learning {
     began: Time,
     /// Set once this node follows the logs of all members.
     learned: OnceCell<()>,
+    /// Set if this node had no witnesses after its first meeting.
+    began_alone: AtomicBool,
+    /// Starts that ended before this time are old. A longer age does not bring their messages back.
+    old_before: Mutex<Time>,
     /// The live peers whose notes this node has applied.
     met: Mutex<BTreeSet<Replica>>,
 }
 
 impl Learning {
     pub(crate) fn new(began: Time) -> Self {
-        Self { began, learned: OnceCell::new(), met: Mutex::default() }
+        let (learned, began_alone, old_before, met) = Default::default();
+        Self { began, learned, began_alone, old_before, met }
     }
 }
 
@@ -127,6 +134,7 @@ impl HistoryService {
         while !self.meet().await && !self.has_witnesses() && self.clock.now() < until {
             sleep(RETRY).await;
         }
+        self.learning.began_alone.store(!self.has_witnesses(), Ordering::Relaxed);
     }
 
     /// Whether all members have sent a marker.
@@ -139,7 +147,7 @@ impl HistoryService {
         members.live_peers().all(|member| self.links().start_of(member).is_some())
     }
 
-    /// Never returns.
+    /// Meets the peers when the members change, and at each `MEETING_INTERVAL`.
     pub(super) async fn follow_peers(&self) {
         let (mut members, mut live) = (self.membership.watch(), BTreeSet::new());
         let (mut due, mut day) = (Time::ZERO, self.clock.unix_ms() / DAY_MS);
@@ -151,7 +159,7 @@ impl HistoryService {
                 // The notes of a peer also change when it forgets deletions.
                 let is_same_day = std::mem::replace(&mut day, self.clock.unix_ms() / DAY_MS) == day;
                 self.learning.met.lock().retain(|peer| is_same_day && live.contains(peer));
-                if has_changed || self.clock.now() >= due || !self.has_witnesses() {
+                if has_changed || !is_same_day || self.clock.now() >= due || !self.has_witnesses() {
                     let has_all = self.meet().await;
                     due =
                         self.clock.now() + if has_all { MEETING_INTERVAL } else { Duration::ZERO };
@@ -243,27 +251,37 @@ impl HistoryService {
     /// Whether new positions may omit a start that ended at this time.
     fn is_old(&self, ended_at: Time) -> bool {
         let ages = self.registry.history().rules.read().now().ages();
-        ages.is_some_and(|(_, longest)| self.clock.now().since(ended_at) >= longest + OLD_AFTER)
+        let limit = ages.map(|(_, longest)| ago(self.clock.now(), longest + OLD_AFTER));
+        let mut old_before = self.learning.old_before.lock();
+        *old_before = limit.unwrap_or_default().max(*old_before);
+        limit.is_some() && ended_at <= *old_before
     }
 
     /// Lists the start, and lets the subscribers read what they may lack of it.
     fn note_start(&self, start: Start, node: &Arc<str>, ended: EndedStart) {
         let history = self.registry.history();
+        let progress = || history.progress.lock();
+        let (is_followed, is_forgotten) = {
+            let progress = progress();
+            (progress.has_ended(start).is_some(), progress.has_forgotten(start, node))
+        };
         let knowledge = Knowledge {
             has_positions: self.knows_all_starts(),
-            has_followed: history.progress.lock().has_followed(start, node),
+            is_followed,
+            is_forgotten,
             is_listed: self.listed_generation(start) > 0,
+            would_be_listed: start < history.start()
+                && !self.learning.began_alone.load(Ordering::Relaxed),
             began: self.learning.began,
         };
         if ended.counting > 0 && !ended.is_old {
             history.copies.lock().set_elsewhere(start, node, ended.ended_at);
         }
         history.copies.lock().hear(start, ended.counting);
-        let progress = || history.progress.lock();
         match decisions::treat(ended, knowledge) {
             Treatment::Ignore => return,
             Treatment::Skip(upto) => return progress().learn(start, node, upto, ended.ended_at),
-            Treatment::ReadAll => progress().learn_late(start, node),
+            Treatment::ReadAll(late) => progress().learn_late(start, node, late),
             Treatment::ReadEnd(upto) => progress().find_end(start, upto),
         }
         if progress().has_ended(start) == Some(false) {
@@ -271,7 +289,7 @@ impl HistoryService {
         }
     }
 
-    /// Reads how far the logs and copies of these starts go on the peers, and which starts they know.
+    /// Reads how far the peers have the logs of these starts, and which starts they know.
     pub(crate) async fn peer_logs(
         &self,
         ended: Vec<Start>,

@@ -85,6 +85,11 @@ pub(super) fn lost(loss: Loss) -> Arc<MissedMessages> {
     Arc::new(MissedMessages { loss: Some(loss), ..MissedMessages::default() })
 }
 
+/// Adds the result of `unwitnessed_loss`. A log that seems gone may be on a node that is missing.
+pub(super) fn with_doubt(loss: Option<Loss>, doubt: Option<Loss>) -> Option<Loss> {
+    loss.filter(|loss| *loss != Loss::UnknownStart).or(doubt).or(loss)
+}
+
 impl HistoryService {
     /// Reads what a client wants of a topic. The result can have more bytes than the client has
     /// room for, because others share it. Doesn't fail: without an answer, the result has
@@ -171,7 +176,8 @@ impl HistoryService {
                 for parts in topics {
                     let Some(group) = groups.pop_front() else { break };
                     let (heard, recent, unread) = (heard.clone(), recent.clone(), unread.clone());
-                    let age = self.registry.history().keep(&group.topic).unwrap_or(Keep::MAX).age;
+                    let keep = self.registry.history().keep(&group.topic);
+                    let age = keep.unwrap_or(Keep::MAX).age;
                     let omitted_ms = now_ms.saturating_sub(millis(age + OMITTED_AFTER));
                     let answers = Answers {
                         parts,
@@ -180,6 +186,7 @@ impl HistoryService {
                         unread,
                         late: late.clone(),
                         age,
+                        has_latest: keep.is_some_and(|keep| keep.latest),
                         omitted_ms,
                         now_ms,
                         is_incomplete,
@@ -322,7 +329,7 @@ impl HistoryService {
             let doubt = self.unwitnessed_loss();
             let missed = self.read_until(until, &topic, &wanted, ANSWER_BYTES, None).await;
             let MissedMessages { batches, position, more, loss, .. } = (*missed).clone();
-            HistoryPage { batches, position, more, loss: loss.or(doubt) }
+            HistoryPage { batches, position, more, loss: with_doubt(loss, doubt) }
         })
     }
 }

@@ -198,7 +198,7 @@ impl HistoryService {
     }
 
     /// Waits a moment until the store has this node's copies, and lists their starts.
-    pub(crate) async fn store_roster(&self) {
+    pub(crate) async fn until_copies_stored(&self) {
         let (storing, stage) = (&self.storing, *self.storing.stage.borrow());
         if stage.is_restored
             && stage.knows_rules

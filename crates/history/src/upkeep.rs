@@ -60,8 +60,8 @@ impl HistoryService {
     ///   the shortest age has passed;
     /// - forgets starts that ended long ago.
     ///
-    /// Also reads the ends of lost nodes (`read_ends`) and meets the peers (`follow_peers`), at once
-    /// when members change.
+    /// Also reads the ends of lost nodes (`read_ends`) and meets the peers (`follow_peers`), at
+    /// once when members change.
     pub(super) async fn maintain(self: Arc<Self>) {
         // Each of these futures may wait for other nodes, and must not delay the others.
         tokio::join!(

@@ -1,4 +1,4 @@
-//! A node that starts may have missed whole starts of the others. It has *witnesses* once it has
+//! A node that starts may have missed complete starts of the others. It has *witnesses* once it has
 //! learned the starts of enough nodes. Until then, its reads report `no_answer`.
 //!
 //! Invariant: a node never loses its witnesses. A later partition is a matter of `cut_off_since`.
@@ -62,7 +62,7 @@ impl HistoryService {
         self.witnesses.expected.get().map_or(1, |it| it.load(Ordering::Relaxed))
     }
 
-    /// A single node needs none.
+    /// Whether this node has met enough members. A single node always has.
     pub(crate) fn has_witnesses(&self) -> bool {
         let are_enough = &self.witnesses.are_enough;
         if !are_enough.load(Ordering::Acquire)
@@ -81,7 +81,8 @@ impl HistoryService {
         }
         if !self.witnesses.has_warned.swap(true, Ordering::Relaxed) {
             log::warn!(
-                "reads of history report no_answer: this node has met too few members since its start; start the others, or remove them from cluster.seeds and cluster.expect"
+                "reads of history report no_answer: this node has met too few members; start \
+                 the others, or restart it without cluster.seeds and cluster.expect"
             );
         }
         Some(Loss::NoAnswer)
@@ -101,7 +102,7 @@ impl HistoryService {
         if meeting.is_enough(now.since(since.unwrap_or(now))) {
             self.witnesses.are_enough.store(true, Ordering::Release);
             if self.witnesses.has_warned.load(Ordering::Relaxed) {
-                log::info!("this node has met enough members for complete reads of history");
+                log::info!("this node has met enough members for reads of history");
             }
         }
     }
@@ -112,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn witnesses_are_most_members_or_one_witness() {
+    fn most_members_or_one_witness_are_enough() {
         for (members, peers, has_witness, seconds, expected) in [
             (1, 0, false, 600, false),
             (2, 0, false, 600, false),

@@ -219,7 +219,13 @@ def measure_start(program: Path, report: Report, end: signal.Signals, rounds: in
 
 
 def compare(
-    program: Path, report: Report, systems: list[str], nodes: int, senders: int, seconds: float, rounds: int
+    program: Path,
+    report: Report,
+    systems: list[str],
+    nodes: int,
+    senders: int,
+    seconds: float,
+    rounds: int,
 ) -> None:
     names = list(systems)
     if "nats" in systems and not can_nats_sync():
@@ -242,7 +248,13 @@ def compare(
 
 
 def measure(
-    program: Path, report: Report, only: Sequence[str], nodes: int, senders: int, seconds: float, rounds: int
+    program: Path,
+    report: Report,
+    only: Sequence[str],
+    nodes: int,
+    senders: int,
+    seconds: float,
+    rounds: int,
 ) -> None:
     """Stored publishes beside NATS JetStream and Redis Streams, and the start with a full store.
 

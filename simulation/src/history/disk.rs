@@ -32,7 +32,7 @@ impl SimulatedDisk {
         Self { rows, snapshot, rng: Mutex::new(rng), is_stalled }
     }
 
-    /// Runs a step of a scenario. Returns false if it is none for disks.
+    /// Runs a scenario's step on this disk. Returns false for an unknown verb.
     pub(super) fn change(&self, verb: &str) -> bool {
         let [mut rows, mut snapshot] = [&self.rows, &self.snapshot]
             .map(|it| it.try_lock().expect("no task holds the lock between two ticks"));

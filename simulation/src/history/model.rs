@@ -3,10 +3,10 @@
 //! The model knows publishes, answers, deletions, and when nodes had troubles. It knows no starts,
 //! logs or positions. A message is its index in `TopicModel::messages`, and times are milliseconds.
 //!
-//! A `Finding` is *blocking* if it breaks the promise of `docs/guarantees.md`, and otherwise
+//! A `Finding` is *blocking* if it is a loss or a deleted message that stays, and otherwise
 //! *counted*. Under several troubles, the promise allows what would be counted.
 //!
-//! Invariant: each exception quotes the sentence of `docs/guarantees.md` from which it follows.
+//! Invariant: each exception quotes the sentence of the manual from which it follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -188,7 +188,7 @@ impl Judge<'_> {
             let counted = self.check_order(read).or_else(|| self.check_report(read));
             counted.into_iter().chain(self.check_read(read).err()).map(move |it| it.of(&subject))
         });
-        // "A node may not know a key that another one has seen."
+        // "A node may not know an idempotency key that another one has seen."
         let has_all_keys = self.topic.is_stored && self.plan.nodes == 1;
         let again = self.model.messages.iter().position(|it| has_all_keys && it.is_published_again);
         let again = again.map(|it| format!("{name}: forgot the key of {}", self.describe(it)));
@@ -274,7 +274,8 @@ impl Judge<'_> {
             || [Paused, Outage].iter().any(|it| self.has(*it, time.clone()));
         // Stored messages return with their nodes, but a position from that time has passed them.
         let away = if self.topic.is_stored && *since == 0 { from..=at } else { *since..=at };
-        let is_gone = self.has(Outage, if self.topic.is_stored { time.clone() } else { away.clone() })
+        let outage = if self.topic.is_stored { time.clone() } else { away.clone() };
+        let is_gone = self.has(Outage, outage)
             // "Reads can report `unknown_start`, because later ones may be missing."
             || self.has(TroubleKind::LostDisk, 0..=at)
             // "[...] or while `limits.history` is full."
@@ -422,8 +423,8 @@ impl Judge<'_> {
         if *kind == ReadKind::Values || loss.is_some() && !needs_all {
             return Ok(());
         }
-        // "Each side knows only its own messages [...] until the partition ends." "A message
-        // with `stored: true` and `copies: 1` is on one node."
+        // "Each side knows only its own messages [...] until the partition ends." "It is then
+        // missing while that node is away, perhaps without a report."
         let troubles = || self.during(time.clone());
         let is_known = |it: &Message| {
             let cut = troubles().filter(|it| it.cuts_off(read.node)).map(|it| *it.time.start());
@@ -445,9 +446,9 @@ impl Judge<'_> {
             {
                 Err(format!("{exchanges} exchanges for {} messages", messages.len()))
             }
-            _ if self.topic.kind.has_value() || self.has(TroubleKind::Purge, 0..=*time.end()) => {
-                Ok(())
-            }
+            _ if self.topic.kind.has_value() => Ok(()),
+            // "A node that has missed an older deletion drops its stored history."
+            _ if self.has(TroubleKind::Purge, 0..=*time.end()) => Ok(()),
             _ => self.check_kept(read, &known),
         };
         checked.map_err(Finding::Blocking)

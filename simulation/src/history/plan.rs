@@ -71,7 +71,7 @@ pub(super) struct HistoryPlan {
     pub(super) zones: usize,
     pub(super) latency_max: Duration,
     pub(super) has_disks: bool,
-    /// So many of the last nodes have no disk nevertheless.
+    /// Number of nodes, from the last one, that have no disk despite `has_disks`.
     pub(super) diskless: usize,
     /// `cluster.expect`.
     pub(super) expect: usize,

@@ -365,7 +365,7 @@ scenarios! {
         kill n0 n1
         start n0
         wait 8000
-        read n0 log:0 !unknown_start created
+        read n0 log:0 !no_answer created
         start n1
         recover 2
         read n0 log:0 created paid",
@@ -655,6 +655,7 @@ scenarios! {
         start n0 n2
         recover 2
         publish n0 log:0 paid
+        publish n0 log:0 packed
         drain n0 n2
         start n1
         wait 8000
@@ -662,7 +663,41 @@ scenarios! {
         start n0 n2
         recover 3
         publish n2 log:0 shipped
-        expect ann created !no_answer paid shipped",
+        expect ann created !no_answer paid packed shipped",
+
+    /// `n0` takes the start of `n1` for ended, and so does the position of its first reader.
+    unstored_loss_of_unknown_start_causes_report: "
+        nodes 3 with disks
+        probe
+        drain n0
+        probe
+        cut n0
+        start n0
+        probe
+        heal n0
+        probe
+        kill n1
+        probe
+        kill n2
+        probe
+        meet",
+
+    /// `n0` deletes a message while it is alone, and then becomes the keeper of its log.
+    deletion_reaches_copy_from_absent_node: "
+        nodes 3 with disks
+        probe
+        drain n0
+        probe
+        drain n1
+        probe
+        cut n0
+        start n0
+        probe
+        heal n0
+        probe
+        drain n2
+        probe
+        meet",
 
     start_during_cut_reaches_subscriber: "
         nodes 3
@@ -813,7 +848,7 @@ scenarios! {
         recover 3
         read n2 log:0 created paid",
 
-    reports_end_long_after_lost_disk: "
+    lost_disk_leaves_reports_only_for_its_values: "
         nodes 3 with disks for values
         publish n0 price:0 old
         wait 2000
@@ -825,7 +860,40 @@ scenarios! {
         has ann !MEMBER_LOST old
         wait 1100000
         join bob n2 price:0
-        expect bob old",
+        join cy n2 price:1
+        expect bob !MEMBER_LOST old
+        expect cy",
+
+    /// `n1` restores its copy again when positions have long omitted the start.
+    old_outdated_copy_replaces_no_stored_value: "
+        nodes 3 with disks for values
+        publish n0 price:0 old
+        wait 3000
+        stall n1
+        publish n0 price:0 new
+        kill n0 n1 n2
+        start n1 n2
+        wait 1100000
+        drain n1
+        start n1
+        recover 2
+        start n0
+        recover 3
+        join ann n2 price:0
+        expect ann new",
+
+    value_without_copy_arrives_after_long_absence: "
+        nodes 3 with disks for values
+        join ann n1 price:0
+        cut n0
+        wait 10000
+        publish n0 price:0 alone
+        kill n0
+        heal n0
+        wait 1100000
+        start n0
+        recover 3
+        expect ann alone",
 
     deletion_reaches_disk_of_keeper: "
         nodes 3 with disks

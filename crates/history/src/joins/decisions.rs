@@ -41,16 +41,15 @@ impl Deadlines {
 }
 
 /// The reply to a join, and what its mailbox receives. `hole` is `None` if the client has
-/// unsubscribed. `doubt` is a loss that the read can't see.
+/// unsubscribed. `loss` includes those that the read can't see.
 pub(super) fn answer(
     Join { topic, is_return, .. }: Join,
     hole: Option<&Hole>,
     missed: &MissedMessages,
-    doubt: Option<Loss>,
+    loss: Option<Loss>,
     page: &mut Page,
 ) -> (TopicStart, Option<Fill>) {
     let position = begin_of(missed).or_else(|| Some(end_of_hole(hole?, missed)));
-    let loss = missed.loss.or(doubt);
     let fill = hole.map(|hole| {
         let (batches, reached) = page.take(missed);
         // The reply reports a loss only to a client that has sent `since`.

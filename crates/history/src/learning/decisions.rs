@@ -1,6 +1,7 @@
 //! Decides what the subscribers of this node need of an ended start that a peer has named.
 
 use waxwing_base::types::Time;
+use waxwing_pubsub::history::progress::LateStart;
 
 /// What the nodes together know of the start.
 #[derive(Debug, Clone, Copy)]
@@ -19,10 +20,14 @@ pub(super) struct EndedStart {
 pub(super) struct Knowledge {
     /// False until the first meeting is over, because joins wait for it.
     pub(super) has_positions: bool,
-    /// The positions of this node have the start, or have had it.
-    pub(super) has_followed: bool,
+    pub(super) is_followed: bool,
+    /// This node has followed the start until it was old.
+    pub(super) is_forgotten: bool,
     /// The reads of this node have reported it if the log was missing.
     pub(super) is_listed: bool,
+    /// The start is older than this node, whose first meeting had witnesses. So they have named it
+    /// unless they had forgotten it.
+    pub(super) would_be_listed: bool,
     /// When this node began.
     pub(super) began: Time,
 }
@@ -34,21 +39,25 @@ pub(super) enum Treatment {
     /// The messages are older than all subscriptions.
     Skip(u64),
     /// The subscribers read the log, or receive a gap if it is gone.
-    ReadAll,
+    ReadAll(LateStart),
     /// They read what follows the end that they know.
     ReadEnd(u64),
 }
 
 pub(super) fn treat(start: EndedStart, known: Knowledge) -> Treatment {
     let EndedStart { counting, upto, ended_at, is_old } = start;
-    let was_missed = ended_at > known.began;
+    let is_forgotten = known.is_forgotten || known.would_be_listed && !known.is_listed;
+    let read_all =
+        Treatment::ReadAll(if is_forgotten { LateStart::Forgotten } else { LateStart::Missed });
     let treatment = match upto {
         Some(upto) if !known.has_positions && !is_old => Treatment::Skip(upto),
         _ if !known.has_positions => Treatment::Ignore,
-        Some(upto) if known.has_followed => Treatment::ReadEnd(upto),
-        _ if known.has_followed => Treatment::Ignore,
-        Some(_) if !is_old || was_missed => Treatment::ReadAll,
-        None if was_missed && counting > 0 && !is_old && !known.is_listed => Treatment::ReadAll,
+        Some(upto) if known.is_followed => Treatment::ReadEnd(upto),
+        // A restore gives a forgotten start a new end.
+        Some(_) if !is_old => read_all,
+        _ if known.is_followed || known.is_forgotten => Treatment::Ignore,
+        Some(_) if ended_at > known.began => read_all,
+        None if counting > 0 && !is_old && !known.is_listed => read_all,
         Some(_) | None => Treatment::Ignore,
     };
     debug_assert!(
@@ -60,6 +69,7 @@ pub(super) fn treat(start: EndedStart, known: Knowledge) -> Treatment {
 
 #[cfg(test)]
 mod tests {
+    use super::LateStart::{Forgotten, Missed};
     use super::Treatment::{Ignore, ReadAll, ReadEnd, Skip};
     use super::*;
 
@@ -69,24 +79,35 @@ mod tests {
         let found = EndedStart { counting: 2, upto: Some(7), ended_at: after, is_old: false };
         let (lost, old) =
             (EndedStart { upto: None, ..found }, EndedStart { is_old: true, ..found });
-        let unknown =
-            Knowledge { has_positions: true, has_followed: false, is_listed: false, began };
+        let unknown = Knowledge {
+            has_positions: true,
+            is_followed: false,
+            is_forgotten: false,
+            is_listed: false,
+            would_be_listed: false,
+            began,
+        };
         let starting = Knowledge { has_positions: false, ..unknown };
-        let followed = Knowledge { has_followed: true, ..unknown };
-        let listed = Knowledge { is_listed: true, ..unknown };
+        let followed = Knowledge { is_followed: true, ..unknown };
+        let forgotten = Knowledge { is_forgotten: true, ..unknown };
+        let unnamed = Knowledge { would_be_listed: true, ..unknown };
+        let listed = Knowledge { is_listed: true, ..unnamed };
         for (start, known, expected) in [
             (found, starting, Skip(7)),
             (old, starting, Ignore),
             (found, followed, ReadEnd(7)),
             (lost, followed, Ignore),
-            (found, unknown, ReadAll),
-            (found, listed, ReadAll),
-            (EndedStart { ended_at: before, ..found }, unknown, ReadAll),
-            (lost, unknown, ReadAll),
+            (found, unknown, ReadAll(Missed)),
+            (found, listed, ReadAll(Missed)),
+            (found, forgotten, ReadAll(Forgotten)),
+            (found, unnamed, ReadAll(Forgotten)),
+            (EndedStart { ended_at: before, ..found }, unknown, ReadAll(Missed)),
+            (lost, unknown, ReadAll(Missed)),
             (lost, listed, Ignore),
             (EndedStart { counting: 0, ..lost }, unknown, Ignore),
-            (EndedStart { ended_at: before, ..lost }, unknown, Ignore),
-            (old, unknown, ReadAll),
+            (EndedStart { is_old: true, ..lost }, unknown, Ignore),
+            (old, unknown, ReadAll(Missed)),
+            (old, forgotten, Ignore),
             (EndedStart { ended_at: before, ..old }, unknown, Ignore),
         ] {
             assert_eq!(treat(start, known), expected, "{start:?}, {known:?}");

@@ -60,8 +60,8 @@ impl Notes {
         self.has_missed_forgotten |= self.unwritten.remove(&stamp);
     }
 
-    /// Applies to a log from the store what its rows may lack. With `has_lag`, that includes the
-    /// stored deletions: the rows have followed another node, which deletes at another time.
+    /// Applies the deletions that a stored log may lack. With `has_lag`, that includes the stored
+    /// ones, because the rows follow another node's log.
     pub(super) fn apply(&self, log: &mut Log, has_lag: bool) {
         if self.has_missed_forgotten {
             log.clear();
@@ -69,6 +69,15 @@ impl Notes {
         let all = self.all.deletions.iter();
         for (stamp, deletion) in all.filter(|(it, _)| has_lag || self.unwritten.contains(it)) {
             log.delete_before(deletion, *stamp);
+        }
+    }
+
+    /// Applies the deletions that the sender of a copy may have missed.
+    pub(crate) fn apply_to_copy(&self, log: &mut Log) {
+        if !self.all.deletions.is_empty()
+            && let Some(first) = log.lowest_stamp()
+        {
+            self.apply_since(log, first);
         }
     }
 

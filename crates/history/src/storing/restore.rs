@@ -224,7 +224,7 @@ impl HistoryService {
             // The node with the later copy writes to the same rows.
             is_copy && header.generation < heard && held.is_none()
         } else {
-            // The node of the start may run without an answer. Generation 0 is a copy's first write.
+            // The start may run without an answer. Generation 0 is a copy's first write.
             let live = self.live_origins();
             let is_over =
                 self.registry.history().progress.lock().is_over(start, &header.node, &live);

@@ -48,7 +48,7 @@ impl Roster {
         if self.is_outdated() { Vec::new() } else { starts }
     }
 
-    /// `None` like in `take_needed`.
+    /// The listed start. `None` if the roster is outdated.
     pub(super) fn get(&self, start: Start) -> Option<&ListedStart> {
         self.starts.iter().find(|it| it.start == start).filter(|_| !self.is_outdated())
     }

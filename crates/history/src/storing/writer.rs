@@ -27,7 +27,7 @@ use crate::upkeep::UPKEEP_INTERVAL;
 
 /// Size of one write.
 const WRITE_BYTES: usize = 4 << 20;
-/// A log that a peer has in memory stays on this disk for so long, unless a deletion needs its rows.
+/// A log that a peer has in memory stays on this disk for so long, or until a deletion.
 const UNRESTORED_TIME: Duration = Duration::from_secs(30);
 /// Another instance has so many ticks to read a row before the row is evicted.
 const UNREAD_TICKS: usize = 3;
@@ -45,7 +45,7 @@ struct Writer<'a> {
 /// The generation in the header of a copy. `None` for a copy that this node does not store.
 ///
 /// The copy of a running start has confirmed messages before the store has them. So it is stored as
-/// an outdated copy, which also version 0.6.0 takes for incomplete. A database has the log itself.
+/// an outdated copy, so version 0.6.0 also treats it as incomplete. A database has the log itself.
 fn stored_generation(copy: &HeldCopy, is_shared: bool) -> Option<u64> {
     if copy.is_closed {
         return Some(copy.generation);
@@ -84,9 +84,11 @@ impl HistoryService {
             let is_flush = flushes > storing.stage.borrow().flushed;
             let unread = if self.overlap.is_on() { numbers[0] } else { u64::MAX };
             if storing.is_used() && (is_tick || is_flush) {
-                writer.write_all(unread, self.clock.now() - began >= UNRESTORED_TIME).await;
+                // `restore_abandoned` would wait for a slow peer, and so would the publishes.
+                let is_due = self.clock.now() - began >= UNRESTORED_TIME && !self.has_slow_peer();
+                writer.write_all(unread, is_due).await;
             } else if storing.is_used() {
-                // Many small writes delay a publish less than one for each tick.
+                // Many small writes delay a publish less than one large write at each tick.
                 writer.add_copies(|copy| !copy.is_closed).await;
                 writer.write_own_log(unread).await;
             }

@@ -121,7 +121,7 @@ pub struct Tail {
     pub is_restored: bool,
 }
 
-/// A copy on this node that counts, or has done so.
+/// A copy on this node that counts, or is outdated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeldCopy {
     pub start: Start,
@@ -394,8 +394,9 @@ impl Copies {
         }
         let mut forgotten = self.forgotten;
         self.starts.retain(|_, known| {
-            let is_awaited = known.is_missing && may_return(&known.node);
-            let is_needed = is_awaited || !known.is_past(age, now) || known.settle();
+            let is_past = known.is_past(age, now);
+            known.is_missing &= !is_past || may_return(&known.node);
+            let is_needed = known.is_missing || !is_past || known.has_needed_copy();
             forgotten = forgotten.max(known.end_to_remember(age, now).filter(|_| !is_needed));
             is_needed
         });

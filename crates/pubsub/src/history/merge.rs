@@ -63,6 +63,8 @@ pub struct Answers {
     pub late: Arc<BTreeSet<Start>>,
     /// For how long the topic keeps messages.
     pub age: Duration,
+    /// Whether the topic has `latest`.
+    pub has_latest: bool,
     /// The topic's positions omit starts that ended before this time, in milliseconds since 1970.
     pub omitted_ms: u64,
     /// The time of the read, in the same form.
@@ -189,7 +191,7 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
         value_stamp = highest.non_zero();
     }
     let (wanted, keys) = (&*wanted, repeats::keys(logs.values(), &wanted));
-    let reader = Reader { answers: &answers, wanted, highest };
+    let reader = Reader { answers: &answers, wanted, value: answers.has_latest.then_some(highest) };
     let known = wanted.position().into_iter().chain(&wanted.upto).flat_map(Position::iter);
     let starts = known.map(|(start, _)| start).chain(answers.heard.keys().copied());
     let starts: BTreeSet<Start> = starts.chain(logs.keys().copied()).collect();
@@ -254,8 +256,9 @@ fn best_versions(parts: Vec<LogPart>, answers: &Answers) -> BTreeMap<Start, LogP
         // The holder of a copy judges by the longest age of all topics.
         let ended_ago = answers.heard.get(&part.start).and_then(|it| it.ended_ago);
         part.is_old |= part.generation.is_some() && ended_ago >= Some(answers.age + OLD_AFTER);
-        // A node that has not answered may have the copy that counts.
-        let is_served = !answers.is_outdated(&part) || !answers.is_incomplete;
+        // A node that has not answered may have the copy that counts. Of an old start, no read
+        // reports that.
+        let is_served = !answers.is_outdated(&part) || !answers.is_incomplete || part.is_old;
         if is_served && logs.get(&part.start).is_none_or(|log| rank(log) < rank(&part)) {
             logs.insert(part.start, part);
         }

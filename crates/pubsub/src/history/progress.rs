@@ -64,9 +64,9 @@ struct StartProgress {
     is_omitted: bool,
     /// This node has learned of the start after its end, when it could have subscribers.
     is_late: bool,
-    /// The end of a late start has never been read. A topic's position omits the start until the
+    /// Set until the end of a late start is read. A topic's position omits the start until the
     /// topic's subscribers are behind.
-    is_hidden: bool,
+    hidden: Option<LateStart>,
     /// Number of signs of life so far.
     heard: u64,
     /// Time of the last one. `None` for a start that had ended before this node began.
@@ -104,6 +104,15 @@ pub enum Arrival {
     AfterDoubt,
 }
 
+/// An ended start that this node begins to follow while it may have subscribers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LateStart {
+    /// It may have run while this node was cut off, so any of its messages can be missing.
+    Missed,
+    /// The cluster had forgotten it. Only its store can have something new, such as a value.
+    Forgotten,
+}
+
 /// The end of a start's log, which this node has to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnreadEnd {
@@ -113,8 +122,8 @@ pub struct UnreadEnd {
     pub is_live: bool,
     /// Everything up to this number has arrived. Some topics are further.
     pub upto: u64,
-    /// This is the first read after `Progress::learn_late`.
-    pub is_late: bool,
+    /// Set for the first read after `Progress::learn_late`.
+    pub late: Option<LateStart>,
     doubts: u64,
     heard: u64,
 }
@@ -127,7 +136,7 @@ impl StartProgress {
     /// The start has not ended, because its node has sent something.
     fn hear(&mut self, now: Time) {
         self.ended = None;
-        (self.is_omitted, self.is_hidden) = (false, false);
+        (self.is_omitted, self.hidden) = (false, None);
         self.heard += 1;
         self.heard_at = Some(now);
     }
@@ -194,7 +203,7 @@ impl Progress {
         };
         let mut position = Position::default();
         for start in self.starts.iter().filter(|start| !start.is_omitted) {
-            let is_hidden = start.is_hidden && !start.recent.contains_key(topic);
+            let is_hidden = start.hidden.is_some() && !start.recent.contains_key(topic);
             if !start.ended.is_some_and(is_old) && start.coverage.has(topic) && !is_hidden {
                 position.set(start.start, start.of(topic));
             }
@@ -349,7 +358,7 @@ impl Progress {
                 node: start.node.clone(),
                 is_live,
                 upto: start.upto,
-                is_late: start.is_hidden,
+                late: start.hidden,
                 doubts: node.map_or(0, |node| node.doubts),
                 heard: start.heard,
             })
@@ -367,7 +376,7 @@ impl Progress {
             start.heard_at = Some(now);
         }
         let is_over = !end.is_live && start.heard == end.heard;
-        (start.ended, start.is_hidden) = (is_over.then_some(now), false);
+        (start.ended, start.hidden) = (is_over.then_some(now), None);
         let node = self.nodes.entry(end.node.clone()).or_default();
         // A node that comes back may not know of the subscriptions since.
         if node.start.is_none_or(|newest| newest == end.start) {
@@ -385,7 +394,7 @@ impl Progress {
         let start = self.start(start, node);
         start.advance(upto);
         start.ended.get_or_insert(ended);
-        start.is_hidden = false;
+        start.hidden = None;
     }
 
     /// Like `learn`, for a start of another instance, whose stored log still grows.
@@ -394,30 +403,31 @@ impl Progress {
         if *start.node == *OTHER_INSTANCE {
             start.advance(upto);
             (start.ended, start.coverage) = (Some(now), coverage);
-            (start.is_omitted, start.is_hidden) = (false, false);
+            (start.is_omitted, start.hidden) = (false, None);
         }
     }
 
     /// Adds an ended start whose messages the subscribers may need. Its end is unread.
-    pub fn learn_late(&mut self, start: Start, node: &Arc<str>) {
+    pub fn learn_late(&mut self, start: Start, node: &Arc<str>, late: LateStart) {
         if self.index(start).is_err() {
             let start = self.start(start, node);
-            (start.is_late, start.is_hidden) = (true, true);
+            (start.is_late, start.hidden) = (true, Some(late));
         }
         debug_assert!(self.is_consistent());
     }
 
-    /// Whether this node follows the start, or has done so until it was old.
-    pub fn has_followed(&self, start: Start, node: &str) -> bool {
-        let forgotten = self.nodes.get(node).and_then(|node| node.forgotten);
-        self.index(start).is_ok() || forgotten >= Some(start)
+    /// Whether this node has followed the start, or a later one of its node, until that was old.
+    pub fn has_forgotten(&self, start: Start, node: &str) -> bool {
+        self.nodes.get(node).and_then(|node| node.forgotten) >= Some(start)
     }
 
     /// A node has the start's log up to this number. If that is further than this node has read,
     /// the end is unread again.
     pub fn find_end(&mut self, start: Start, upto: u64) {
-        if let Ok(known) = self.index(start).map(|at| &mut self.starts[at]) {
-            known.ended.take_if(|_| known.upto < upto);
+        if let Ok(known) = self.index(start).map(|at| &mut self.starts[at])
+            && known.upto < upto
+        {
+            (known.ended, known.is_omitted) = (None, false);
         }
     }
 
@@ -439,12 +449,12 @@ impl Progress {
         });
     }
 
-    /// The starts are sorted, the end of a hidden start is unread, and only a doubted node has missed
-    /// or lost something.
+    /// The starts are sorted, the end of a hidden start is unread, and only a doubted node has
+    /// missed or lost something.
     fn is_consistent(&self) -> bool {
         let is_sure = |node: &NodeProgress| !node.has_lost && node.missed.is_empty();
         self.starts.is_sorted_by(|one, next| one.start < next.start)
-            && self.starts.iter().all(|start| !start.is_hidden || start.ended.is_none())
+            && self.starts.iter().all(|start| start.hidden.is_none() || start.ended.is_none())
             && self.nodes.values().all(|node| node.is_doubted || is_sure(node))
     }
 
@@ -466,7 +476,7 @@ impl Progress {
                     ended,
                     is_omitted,
                     is_late: false,
-                    is_hidden: false,
+                    hidden: None,
                     heard,
                     heard_at,
                     coverage: Coverage::default(),

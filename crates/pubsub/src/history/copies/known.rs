@@ -95,7 +95,7 @@ impl KnownStart {
         self.copy.as_ref().filter(|copy| copy.generation == Some(self.heard))
     }
 
-    /// No copy has a higher generation than the one that counts, and no missing start has that copy.
+    /// No copy has a higher generation than `heard`, and a missing start has none that counts.
     pub(super) fn is_consistent(&self) -> bool {
         let generation = self.copy.as_ref().and_then(|copy| copy.generation);
         generation <= Some(self.heard) && !(self.is_missing && self.counting().is_some())
@@ -120,13 +120,9 @@ impl KnownStart {
         self.ended_at().is_some_and(|at| now.since(at) >= age * AGES_NEEDED + OMITTED_AFTER)
     }
 
-    /// Stops waiting for the log. An outdated copy counts from here on, for its latest values.
-    /// Returns whether a copy is still needed.
-    pub(super) fn settle(&mut self) -> bool {
-        self.is_missing = false;
-        let Some(copy) = &mut self.copy else { return false };
-        copy.generation = copy.generation.and(Some(self.heard));
-        copy.log.is_needed()
+    /// Whether the copy has something that outlasts the positions, such as a latest value.
+    pub(super) fn has_needed_copy(&self) -> bool {
+        self.copy.as_ref().is_some_and(|copy| copy.log.is_needed())
     }
 }
 

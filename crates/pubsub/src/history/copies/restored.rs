@@ -59,7 +59,7 @@ impl Copies {
         self.starts.entry(start).or_insert_with(new);
     }
 
-    /// A copy of this generation has counted. Does nothing for a start that this node does not list.
+    /// Notes that this generation exists, if this node lists the start.
     pub fn hear(&mut self, start: Start, generation: u64) {
         self.starts.entry(start).and_modify(|known| known.heard = known.heard.max(generation));
     }

@@ -1,5 +1,5 @@
-//! Compares this node's copy of an ended start with the copies of its peers. A restore does the same,
-//! but only with the peers that it reaches.
+//! Compares this node's copy of an ended start with the copies of its peers. A restore does the
+//! same, but only with the peers that it reaches.
 //!
 //! Invariant: a copy is dropped only for one that counts and has all its stored messages.
 
@@ -12,7 +12,7 @@ struct Version {
     upto: u64,
     /// It is from a store, so it can have messages that were stored without a copy.
     is_restored: bool,
-    /// The start was one of this node.
+    /// The start was a run of this node.
     is_own: bool,
 }
 

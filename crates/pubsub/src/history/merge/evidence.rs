@@ -48,8 +48,8 @@ impl Evidence {
 pub(super) struct Reader<'a> {
     pub(super) answers: &'a Answers,
     pub(super) wanted: &'a ReadRange,
-    /// The stamp of the topic's latest value. 0 for a topic without `latest`.
-    pub(super) highest: Stamp,
+    /// The stamp of the latest value, if the topic has `latest`.
+    pub(super) value: Option<Stamp>,
 }
 
 impl Reader<'_> {
@@ -102,7 +102,9 @@ impl Reader<'_> {
             // A client that has been connected since the end has received the loss already.
             Evidence::Outdated(log) => {
                 let may_have_left = lacks_some && self.ended_after_client(start).is_none();
+                let has_value = self.wanted.since == Since::Latest && !log.items.batches.is_empty();
                 bound > has.max(Some(log.upto))
+                    || has_value
                     || may_have_left
                     || self.may_miss_listed(start, oldest_ms)
             }
@@ -110,9 +112,10 @@ impl Reader<'_> {
             Evidence::Unstored(log) if self.wanted.position().is_some() => {
                 let was_away = self.was_away(start);
                 let has_only_later = has.is_none() && self.has_later(start);
+                // The client's node may have taken the start for ended while it ran.
+                let was_unknown = has.is_none() && !log.is_old;
                 has.or(bound).is_some()
-                    && was_away != Some(false)
-                    && self.needs(log, was_away)
+                    && (was_unknown || was_away != Some(false) && self.needs(log, was_away))
                     && !has_only_later
             }
             Evidence::Unstored(_) => self.may_miss_listed(start, oldest_ms),
@@ -161,7 +164,7 @@ impl Reader<'_> {
         let ended_later = self.ended_after_client(start).filter(|_| log.generation.is_some());
         // A position omits no start with such a message, unless its node did not know the start.
         let is_new = |batch: &Batch| {
-            let is_value = self.highest.non_zero().is_some_and(|it| !batch.precedes(it));
+            let is_value = self.value.is_some_and(|it| !batch.precedes(it));
             batch.head().time_ms >= self.answers.omitted_ms
                 || is_value && self.answers.late.contains(&start)
         };
@@ -176,7 +179,7 @@ impl Reader<'_> {
             // The client may have the other messages, and a later value.
             source.batches.retain(|(batch, _)| is_new(batch));
             let new = source.batches.len();
-            source.batches.retain(|(batch, _)| !batch.precedes(self.highest));
+            source.batches.retain(|(batch, _)| self.value.is_none_or(|it| !batch.precedes(it)));
             let skipped = (source.batches.len() < new).then_some(Loss::UnknownStart);
             loss = skipped.or(loss).filter(|_| was_unknown);
         }
