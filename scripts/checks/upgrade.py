@@ -21,6 +21,7 @@ follow each start. Publishers send to every node over HTTP and Redis. Needs `zst
 - Groups: a member of a group on a node with NEW receives messages, whatever the other nodes run.
 - Positions: in a second cluster, a client with a position of OLD receives exactly the later
   messages, after each restart.
+- Stores: after a power cut, each program restores the messages that the other one has stored.
 - Derived keys: nodes and commands of OLD and NEW need only the same cluster secret for TLS.
 - End: all three nodes vote, and no node reports a problem.
 
@@ -32,6 +33,7 @@ from __future__ import annotations
 import argparse
 import http.client
 import json
+import os
 import re
 import signal
 import socket
@@ -390,16 +392,53 @@ def check_derived(old: Path, new: Path) -> None:
                 run(program, *command.split(), "--node", node.grpc, "--cluster-secret-file", secret)
 
 
-def check_positions(old: Path, new: Path) -> None:
-    """Checks that history and a position of OLD outlast the upgrade and the way back. Rules need keys."""
+def start_with_history(program: Path, nodes: list[Node], rule: str = "") -> None:
+    """Starts a cluster whose topics have history. Rules need keys."""
+    access = nodes[0].folder / "access.toml"
+    key = run(program, "key", "create", "--admin", "--publish", "*", "--subscribe", "*", "--file", access).strip()
+    with access.open("a") as file:
+        file.write(f'\n[[namespace]]\nname = "default"\n[[namespace.rule]]\npattern = "*"\nhistory = "100 1h"\n{rule}\n')
+    for node in nodes:
+        node.key = key
+    start_linked(program, nodes, "--access-file", access)
+
+
+def check_stores(old: Path, new: Path) -> None:
+    """Checks that each program restores what the other has stored before a power cut."""
     with temporary_nodes(3) as nodes:
-        access = nodes[0].folder / "access.toml"
-        key = run(old, "key", "create", "--admin", "--publish", "*", "--subscribe", "*", "--file", access).strip()
-        with access.open("a") as file:
-            file.write('\n[[namespace]]\nname = "default"\n[[namespace.rule]]\npattern = "*"\nhistory = "100 1h"\n')
-        for node in nodes:
-            node.key = key
-        start_linked(old, nodes, "--access-file", access)
+        start_with_history(old, nodes, "store = true")
+        position = nodes[0].json("history", ROOM)["position"]
+        stored: set[str] = set()
+
+        def read() -> tuple[bool, set[str]]:
+            page = nodes[1].json("history", ROOM, "--since", position)
+            return page["recovered"], {message["payload"] for message in page["messages"]}
+
+        for program in (new, old, new):
+            # The keeper of the last message has not written its copy when the power fails.
+            for node in reversed(nodes):
+                text = f"message {len(stored)}"
+                check(node.json("publish", ROOM, text, "--confirm", "cluster")["stored"], f"{text} is not stored")
+                stored.add(text)
+            for node in nodes:
+                os.kill(node.pid, signal.SIGSTOP)
+            for node in nodes:
+                node.kill()
+            for node in nodes[1:]:
+                node.start(program, *node.flags)
+            for node in nodes[1:]:
+                node.wait_ready()
+            is_recovered, found = read()
+            check(not is_recovered or found == stored, f"{program} lacks {stored - found} without a report")
+            nodes[0].start(program, *nodes[0].flags)
+            wait_linked(nodes)
+            wait_until(f"{program} has all stored messages", 20, lambda: read() == (True, stored))
+
+
+def check_positions(old: Path, new: Path) -> None:
+    """Checks that history and a position of OLD outlast the upgrade and the way back."""
+    with temporary_nodes(3) as nodes:
+        start_with_history(old, nodes)
         nodes[0].run("publish", ROOM, "before", "--confirm", "cluster")
         position = nodes[0].json("history", ROOM)["position"]
         published: list[str] = []
@@ -436,6 +475,7 @@ def main() -> int:
             upgrade.end()
             upgrade.stop()
             check_positions(options.old, options.new)
+            check_stores(options.old, options.new)
             check_derived(options.old, options.new)
         except Failed as failed:
             print(f"{'violation' if has_begun else 'inconclusive'}: {failed}", file=sys.stderr)

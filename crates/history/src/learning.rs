@@ -1,7 +1,8 @@
 //! Finds the starts that this node has missed: before it began, and while it was cut off.
 //!
 //! This node *meets* its peers when the members change, and every few seconds. It applies the
-//! deletions of new peers, and compares all starts and copies with its own. `decisions` has the rules.
+//! deletions of new peers, and compares all starts and copies with its own. `decisions` has the
+//! rules.
 //!
 //! Invariant: a position has a start only if its client has the start's messages up to that number,
 //! does not need them, or has received a gap. A client whose position lacks a start receives its

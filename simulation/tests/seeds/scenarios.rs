@@ -682,6 +682,22 @@ scenarios! {
         probe
         meet",
 
+    /// `n2` takes `n0` for dead, and hands it a copy of its own log.
+    copy_of_own_log_replaces_no_stored_rows: "
+        nodes 3 with disks
+        probe
+        cut n0
+        probe
+        kill n1
+        probe
+        heal n0
+        probe
+        drain n2
+        probe
+        kill n0
+        probe
+        meet",
+
     /// `n0` deletes a message while it is alone, and then becomes the keeper of its log.
     deletion_reaches_copy_from_absent_node: "
         nodes 3 with disks

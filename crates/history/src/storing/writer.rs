@@ -194,7 +194,10 @@ impl Writer<'_> {
         let (service, mut added) = (self.service, BTreeMap::new());
         let copies = &service.registry.history().copies;
         let held: Vec<HeldCopy> = copies.lock().held().filter(is_selected).collect();
-        for copy in held.into_iter().filter(|it| !service.overlap.follows(it.start)) {
+        // A peer that took this node for dead can have sent it a copy of its own log.
+        let own = service.registry.history().start();
+        let is_other = |it: &HeldCopy| it.start != own && !service.overlap.follows(it.start);
+        for copy in held.into_iter().filter(is_other) {
             let Some(generation) = stored_generation(&copy, self.store.is_shared()) else {
                 copies.lock().leave_store(copy.start);
                 continue;

@@ -146,7 +146,7 @@ async fn listed_start_without_log_is_a_loss() {
     let counting = CountingCopy { generation: 2, keeper: "c".into(), node: origin().name.clone() };
     node.service
         .answer_call(&NodeName::parse("b").unwrap(), Call::Counts { start: start(), counting });
-    node.service.store_roster().await;
+    node.service.until_copies_stored().await;
     tokio::time::resume();
     drop(node);
     let node = Node::restore(2, &disk).await;
