@@ -58,13 +58,14 @@ fn current_frames() -> Vec<(&'static str, &'static str, Vec<u8>)> {
 /// What a parser reads from a frame. Fields that later releases have added count only if the frame
 /// has them.
 fn meaning(parser: impl Fn(&[u8]) -> Option<String>, frame: &[u8]) -> Option<String> {
-    const ABSENT: [&str; 12] = [
+    const ABSENT: [&str; 13] = [
         ", coverage: Coverage([])",
         ", ended_at: None",
         ", ended_ago: None",
         ", has_lost_values: false",
         ", highest: Stamp(0)",
         ", is_missing: false",
+        ", is_restored: false",
         ", key: None",
         ", keys: []",
         ", logs: []",
