@@ -33,6 +33,7 @@ from measurements import (
     compression,
     cost,
     groups,
+    growth,
     instructions,
     jobs,
     live,
@@ -128,6 +129,7 @@ def command_line() -> argparse.ArgumentParser:
     )
     add("tls", cost.compare_tls, rate=100_000, seconds=3.0, rounds=9)
     add("raft", raft.measure, rounds=5)
+    add("growth", growth.measure, growth.PARTS, scale=1.0, rounds=3)
     return parser
 
 
