@@ -5,13 +5,14 @@
 
 mod stored;
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::stored::{Coverage, StoredTopics};
 use crate::glob::matches;
+use crate::name_map::NameMap;
 use crate::types::{Namespace, Topic};
 
 /// What is kept of one topic.
@@ -156,60 +157,98 @@ impl NamespaceHistory {
     }
 }
 
-/// The history settings of all namespaces.
+/// The history settings of all namespaces. A clone shares them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HistoryRules {
     /// Also has namespaces without history, because their names precede the templates.
-    by_name: HashMap<Box<str>, Arc<NamespaceHistory>>,
+    by_name: NameMap<Arc<NamespaceHistory>>,
     /// In the order in which they count.
     templates: Vec<(Box<str>, Arc<NamespaceHistory>)>,
+    stored: StoredTopics,
+    totals: Totals,
+}
+
+/// Numbers of rules in all namespaces.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+struct Totals {
+    /// Rules with a setting `history` or `latest`.
+    keeping: isize,
+    latest: isize,
+    storing: isize,
+    by_age: BTreeMap<Duration, isize>,
+}
+
+impl Totals {
+    /// `sign` is 1 for new rules, and -1 for removed ones.
+    fn count(&mut self, history: &NamespaceHistory, sign: isize) {
+        for rule in &history.0 {
+            let is_latest = rule.latest == Some(true);
+            self.keeping += sign * isize::from(rule.history.is_some() || rule.latest.is_some());
+            self.latest += sign * isize::from(is_latest);
+            self.storing += sign * isize::from(rule.store == Some(true));
+            for keep in rule.history.flatten().into_iter().chain(is_latest.then_some(Keep::LATEST))
+            {
+                let count = self.by_age.entry(keep.age).or_default();
+                *count += sign;
+                if *count == 0 {
+                    self.by_age.remove(&keep.age);
+                }
+            }
+        }
+    }
 }
 
 impl HistoryRules {
-    pub fn new(
-        by_name: HashMap<Box<str>, Arc<NamespaceHistory>>,
-        templates: Vec<(Box<str>, Arc<NamespaceHistory>)>,
-    ) -> Self {
-        Self { by_name, templates }
-    }
-
     /// Rules in which only the default namespace has history.
     pub fn of_default_namespace(patterns: &[PatternHistory]) -> Self {
-        let history = Arc::new(NamespaceHistory(patterns.into()));
-        Self::new([(Namespace::default().as_str().into(), history)].into(), Vec::new())
+        let mut rules = Self::default();
+        rules.set(Namespace::default().as_str(), Some(NamespaceHistory(patterns.into())));
+        rules
+    }
+
+    /// Replaces the settings of one namespace. With `None`, the templates apply to it.
+    pub fn set(&mut self, name: &str, history: Option<NamespaceHistory>) {
+        self.stored.set(name, history.as_ref());
+        history.iter().for_each(|new| self.totals.count(new, 1));
+        if let Some(former) = self.by_name.set(name, history.map(Arc::new)) {
+            self.totals.count(&former, -1);
+        }
+    }
+
+    /// Replaces all templates. The first match applies.
+    pub fn set_templates(&mut self, templates: Vec<(Box<str>, Arc<NamespaceHistory>)>) {
+        self.stored.set_templates(&templates);
+        templates.iter().for_each(|(_, new)| self.totals.count(new, 1));
+        for (_, former) in std::mem::replace(&mut self.templates, templates) {
+            self.totals.count(&former, -1);
+        }
     }
 
     /// Whether no topic has history.
     pub fn is_empty(&self) -> bool {
-        let templates = self.templates.iter().map(|(_, history)| history);
-        let mut patterns = self.by_name.values().chain(templates).flat_map(|history| &*history.0);
-        patterns.all(|rule| rule.history.is_none() && rule.latest.is_none())
+        self.totals.keeping == 0
     }
 
-    /// The shortest and the longest time for which topics keep messages. `None` without history.
-    pub fn ages(&self) -> Option<(Duration, Duration)> {
-        let templates = self.templates.iter().map(|(_, history)| history);
-        let patterns = self.by_name.values().chain(templates).flat_map(|history| &*history.0);
-        let ages = patterns.flat_map(|rule| {
-            let latest = (rule.latest == Some(true)).then_some(Keep::LATEST);
-            [rule.history.flatten(), latest].into_iter().flatten().map(|keep| keep.age)
-        });
-        ages.fold(None, |ages, age| {
-            let (shortest, longest) = ages.unwrap_or((age, age));
-            Some((shortest.min(age), longest.max(age)))
-        })
+    /// The longest time for which topics keep messages. `None` without history.
+    pub fn longest_age(&self) -> Option<Duration> {
+        self.totals.by_age.keys().next_back().copied()
     }
 
     /// Whether any topic has `latest`.
     pub fn has_latest(&self) -> bool {
-        let templates = self.templates.iter().map(|(_, history)| history);
-        let mut patterns = self.by_name.values().chain(templates).flat_map(|history| &*history.0);
-        patterns.any(|rule| rule.latest == Some(true))
+        self.totals.latest > 0
     }
 
-    /// Whether the namespace has different settings in the other rules.
-    pub fn differs_from(&self, other: &Self, namespace: &Namespace) -> bool {
-        self.of_namespace(namespace) != other.of_namespace(namespace)
+    /// The namespaces that have different settings in the other rules. `None` means that any
+    /// namespace may have them.
+    pub fn differences(&self, other: &Self) -> Option<Vec<Namespace>> {
+        let names = self.by_name.differences(&other.by_name);
+        let names = names.filter_map(|name| Namespace::parse(name).ok());
+        let none = NamespaceHistory::default();
+        let differs = |name: &Namespace| {
+            self.of_namespace(name).unwrap_or(&none) != other.of_namespace(name).unwrap_or(&none)
+        };
+        (self.templates == other.templates).then(|| names.filter(differs).collect())
     }
 
     /// What is kept of the topic. `None` means that it has no history.
@@ -283,7 +322,24 @@ mod tests {
         assert_eq!(of("room:1"), Some(Keep::DEFAULT));
         assert_eq!(of("lobby"), None);
         assert_eq!(of("state:1"), None, "`off` also covers topics with `latest`");
-        assert_eq!(rules.ages(), Some((Keep::DEFAULT.age, Keep::DEFAULT.age)));
-        assert_eq!(HistoryRules::default().ages(), None);
+        assert_eq!(rules.longest_age(), Some(Keep::DEFAULT.age));
+        assert_eq!(HistoryRules::default().longest_age(), None);
+    }
+
+    #[test]
+    fn removed_rules_leave_the_totals() {
+        let keep = |age| Keep { age: Duration::from_secs(age), store: true, ..Keep::MAX };
+        let history = |age| NamespaceHistory([PatternHistory::keeping("*", keep(age))].into());
+        let mut rules = HistoryRules::default();
+        rules.set("short", Some(history(600)));
+        let before = rules.clone();
+        rules.set("long", Some(history(900)));
+        assert_eq!(rules.longest_age(), Some(Duration::from_secs(900)));
+        assert_eq!(rules.differences(&before), Some(vec![Namespace::parse("long").unwrap()]));
+        rules.set_templates(vec![("team-*".into(), history(700).into())]);
+        assert_eq!(rules.differences(&before), None);
+        rules.set("long", None);
+        rules.set_templates(Vec::new());
+        assert_eq!(rules, before);
     }
 }

@@ -145,13 +145,18 @@ impl Authenticator {
     }
 
     /// Replaces the access policy. Returns the namespaces in which it may have closed topics, or
-    /// `None` if clients need no key.
-    pub(crate) fn replace_policy(&self, access: &Arc<AccessPolicy>) -> Option<Vec<Namespace>> {
+    /// `None` if clients need no key. Only the quotas of the `changed` namespaces differ, or any
+    /// quota with `None`.
+    pub(crate) fn replace_policy(
+        &self,
+        access: &Arc<AccessPolicy>,
+        changed: Option<&[Namespace]>,
+    ) -> Option<Vec<Namespace>> {
         let current = self.0.access.as_ref()?;
         // The lock is held only for the exchange. The old policy is dropped without it.
         let before = std::mem::replace(&mut *current.write(), access.clone());
         drop(before);
-        Some(self.0.usages.update_quotas(access))
+        Some(self.0.usages.update_quotas(access, changed))
     }
 
     /// `requested` is the namespace that the client named. If the node requires keys, the key

@@ -326,10 +326,7 @@ impl Broker {
 
     /// Ends all attachments for this reason.
     pub fn close_all(&self, reason: &str) {
-        let attachments: Vec<_> = self.shared.table.lock().attachments.values().cloned().collect();
-        for state in attachments {
-            state.end(DisconnectReason::ClosedByNode(reason.to_owned()));
-        }
+        self.shared.each_attachment(|it| it.end(DisconnectReason::ClosedByNode(reason.to_owned())));
     }
 
     /// Ends a session of this node, and its older attachments on other nodes.

@@ -18,6 +18,7 @@ use waxwing_base::types::{Namespace, Time, Topic};
 use waxwing_config::Limits;
 use waxwing_rights::bucket::Bucket;
 use waxwing_rights::{AccessPolicy, Quota, TopicRules};
+use waxwing_runtime::supervise::blocking_if_large;
 
 use crate::BrokerError;
 
@@ -148,14 +149,28 @@ impl NamespaceUsages {
 
     /// Applies a new access policy. A namespace over a smaller quota keeps what it has, but gets
     /// nothing more. Returns the namespaces whose rules may have closed topics.
-    pub(crate) fn update_quotas(&self, access: &AccessPolicy) -> Vec<Namespace> {
+    pub(crate) fn update_quotas(
+        &self,
+        access: &AccessPolicy,
+        changed: Option<&[Namespace]>,
+    ) -> Vec<Namespace> {
         // Namespaces that are added meanwhile have the quota of this policy or of a later one. A
         // later policy updates them again.
         let mut all: Vec<_> = {
-            let all = self.0.read();
-            all.by_name.iter().map(|(name, usage)| (name.clone(), usage.clone())).collect()
+            let all = &self.0.read().by_name;
+            let cloned = |(name, usage): (&Namespace, &Arc<_>)| (name.clone(), Arc::clone(usage));
+            match changed {
+                Some(names) => {
+                    names.iter().filter_map(|it| all.get_key_value(it)).map(cloned).collect()
+                }
+                None => all.iter().map(cloned).collect(),
+            }
         };
-        all.retain(|(namespace, usage)| usage.set(quota_of(namespace, access)));
+        blocking_if_large(all.len(), || {
+            all.retain(|(namespace, usage): &(_, Arc<NamespaceUsage>)| {
+                usage.set(quota_of(namespace, access))
+            });
+        });
         all.into_iter().map(|(namespace, _)| namespace).collect()
     }
 }

@@ -74,7 +74,10 @@ impl CallHandler for HistoryCallHandler {
             let is_deletion = matches!(call, Call::Delete(..));
             let is_prepared = !is_deletion || service.before_deletion().await;
             let wait = service.store_wait(&from, &call);
-            let reply = service.answer_call(&from, call);
+            let reply = match call {
+                Call::Delete(deletion, stamp) => service.delete_here(deletion, stamp).await,
+                call => service.answer_call(&from, call),
+            };
             match wait {
                 StoreWait::None => {}
                 StoreWait::Wanted => service.until_copies_stored().await,
@@ -281,7 +284,7 @@ impl HistoryService {
                 Reply::Tail(history.copies.lock().tail(start, after, TOPICS_MAX))
             }
             Call::Read(read) => self.read_here(&read),
-            Call::Delete(deletion, stamp) => self.delete_here(deletion, stamp),
+            Call::Delete(..) => Reply::Refused("a deletion has to wait for the logs".to_owned()),
             Call::Keys(keys) => Reply::Keys(self.keys_here(&keys)),
             Call::Notes => Reply::Notes(self.store_notes()),
             Call::Restored { start, node, upto, ended_at, generation } => {
@@ -353,7 +356,8 @@ impl HistoryService {
         ended: &BTreeSet<Start>,
     ) -> Vec<LogPart> {
         let history = self.registry.history();
-        let (own, copies) = (history.own.lock(), history.copies.lock());
+        let (mut own, mut copies) = (history.own.lock(), history.copies.lock());
+        copies.logs().chain([&mut *own]).for_each(|log| log.finish_topic(topic));
         let readable = copies
             .readable(ended)
             .map(|(log, generation, is_old)| (log, log.upto(), Some(generation), is_old));

@@ -96,7 +96,7 @@ impl HistoryService {
 
     /// Lets all mailboxes read above their ceilings, because a log may have returned.
     pub(super) fn read_again(&self) {
-        self.links().mailboxes().iter().for_each(|mailbox| self.registry.read_again(mailbox));
+        self.links().each_mailbox(&mut |mailbox| self.registry.read_again(&mailbox));
     }
 
     /// Calls `read_again` if a member has become live since the last call.

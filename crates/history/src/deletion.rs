@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use waxwing_base::types::NodeName;
 use waxwing_membership::MemberState;
-use waxwing_pubsub::history::{Deletion, SecondCopy, Stamp, Start};
+use waxwing_pubsub::history::{DeletedCount, Deletion, SecondCopy, Stamp, Start};
 use waxwing_pubsub::once::KeyUse;
 
 use super::codec::{Call, Reply, ago};
@@ -67,7 +67,21 @@ impl HistoryService {
     }
 
     /// Deletes from the logs of this node.
-    pub(super) fn delete_here(&self, deletion: Deletion, stamp: Stamp) -> Reply {
+    pub(super) async fn delete_here(&self, deletion: Deletion, stamp: Stamp) -> Reply {
+        let (logs, key) = self.begin_deletion(deletion, stamp);
+        self.finish_passes().await;
+        let logs = Vec::from_iter(logs.iter().map(|(start, count)| (*start, count.get())));
+        let messages = logs.last().map_or(0, |(_, of_own_log)| *of_own_log);
+        Reply::Delete { messages, logs, key }
+    }
+
+    /// Returns the count of each log, with this node's own one last, and the deleted message's key.
+    fn begin_deletion(
+        &self,
+        deletion: Deletion,
+        stamp: Stamp,
+    ) -> (Vec<(Start, DeletedCount)>, Option<KeyUse>) {
+        self.clear_if_forgotten();
         // With this lock, no log is restored between the deletion and its note.
         let mut notes = self.storing.notes.lock();
         let history = self.registry.history();
@@ -80,15 +94,14 @@ impl HistoryService {
             notes.add(stamp, Deletion { key, ..deletion.clone() });
         }
         if !history.is_on() {
-            return Reply::Delete { messages: 0, logs: Vec::new(), key };
+            return (Vec::new(), key);
         }
         self.close_ended_copies();
         let now = self.clock.now();
         let mut logs = history.copies.lock().delete(&deletion, now);
-        let messages = self.registry.delete_kept(deletion, now);
-        logs.push((history.start(), messages));
+        logs.push((history.start(), self.registry.delete_kept(deletion, now)));
         self.copier.appended.notify_one();
-        Reply::Delete { messages, logs, key }
+        (logs, key)
     }
 
     /// Remembers the key of a deleted message.
@@ -151,7 +164,7 @@ impl HistoryService {
         let call = Call::Delete(deletion.clone(), stamp);
         let here = async {
             let is_prepared = self.before_deletion().await;
-            let reply = self.delete_here(deletion, stamp);
+            let reply = self.delete_here(deletion, stamp).await;
             (reply, self.deletions_are_durable().await && is_prepared)
         };
         let wait = ANSWER_MAX + self.membership.margin() * 3;

@@ -251,8 +251,8 @@ impl HistoryService {
 
     /// Whether new positions may omit a start that ended at this time.
     fn is_old(&self, ended_at: Time) -> bool {
-        let ages = self.registry.history().rules.read().now().ages();
-        let limit = ages.map(|(_, longest)| ago(self.clock.now(), longest + OLD_AFTER));
+        let longest = self.registry.history().rules.read().now().longest_age();
+        let limit = longest.map(|longest| ago(self.clock.now(), longest + OLD_AFTER));
         let mut old_before = self.learning.old_before.lock();
         *old_before = limit.unwrap_or_default().max(*old_before);
         limit.is_some() && ended_at <= *old_before

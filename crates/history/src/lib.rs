@@ -252,7 +252,14 @@ impl HistoryService {
     fn apply_rules(&self, former: &Arc<HistoryRules>) {
         let history = self.registry.history();
         let rules = history.rules.read().now().clone();
-        if !Arc::ptr_eq(former, &rules) && history.apply_rules(former, &rules) {
+        if !Arc::ptr_eq(former, &rules) {
+            history.apply_rules(former, &rules);
+            self.note_new_latest();
+        }
+    }
+
+    fn note_new_latest(&self) {
+        if self.registry.history().take_new_latest() {
             self.latest.begin_again();
         }
     }

@@ -33,8 +33,8 @@ pub trait Links: Send + Sync {
     fn start_of(&self, member: &Member) -> Option<Start>;
     /// Whether a peer will not come back with the messages that this node lacks.
     fn is_gone(&self, node: &str) -> bool;
-    /// The mailboxes of all clients.
-    fn mailboxes(&self) -> Vec<Arc<Mailbox>>;
+    /// Visits the mailboxes of all clients, without holding a lock.
+    fn each_mailbox(&self, visit: &mut dyn FnMut(Arc<Mailbox>));
     /// Reports a gap to the subscribers of topics with history.
     fn report_lost_history(&self, gap: &Gap);
     /// The same, only for topics without `store`.

@@ -72,9 +72,9 @@ pub struct HistoryReport {
 }
 
 impl HistoryService {
-    /// The topics with messages in this node's own log. Visits all of them.
-    pub fn kept_topics(&self) -> Vec<Topic> {
-        self.registry.history().own.lock().topics(|_| true)
+    /// The oldest topics with messages in this node's own log.
+    pub fn kept_topics(&self, most: usize) -> Vec<Topic> {
+        self.registry.history().own.lock().first_topics(most)
     }
 
     pub fn report(&self) -> HistoryReport {

@@ -151,9 +151,7 @@ impl Links for QuietLinks {
         true
     }
 
-    fn mailboxes(&self) -> Vec<Arc<waxwing_pubsub::Mailbox>> {
-        Vec::new()
-    }
+    fn each_mailbox(&self, _: &mut dyn FnMut(Arc<waxwing_pubsub::Mailbox>)) {}
 
     fn report_lost_history(&self, gap: &Gap) {
         self.gaps.lock().push(gap.reason);
@@ -356,10 +354,12 @@ async fn deletion_before_the_rules_hides_no_message() {
     let node = Node::start(OtherMember::new(&[5, 7])).await;
     node.service.set_rules(HistoryRules::default());
     let (namespace, user) = (Namespace::default(), Some("ann".into()));
-    node.service.delete_here(
-        Deletion { namespace, topic: None, message: None, user, key: None },
-        Default::default(),
-    );
+    node.service
+        .delete_here(
+            Deletion { namespace, topic: None, message: None, user, key: None },
+            Default::default(),
+        )
+        .await;
     let wanted = ReadRange { since: Since::Position(position(5)), upto: None, most: u32::MAX };
     let missed = node.service.read(topic(), wanted, 1 << 20).await;
     assert_eq!((missed.batches.len(), missed.loss), (1, None));

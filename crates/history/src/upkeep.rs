@@ -11,7 +11,7 @@ use waxwing_pubsub::history::Since;
 use waxwing_pubsub::history::budget::Budget;
 use waxwing_pubsub::history::copies::OMITTED_AFTER;
 use waxwing_pubsub::history::log::LogLimits;
-use waxwing_pubsub::registry::STRIPES;
+use waxwing_pubsub::registry::{Periods, STRIPES};
 use waxwing_runtime::supervise::YieldBudget;
 
 use super::codec::ago;
@@ -56,8 +56,8 @@ impl HistoryService {
     /// - calls `RuleLog::tick` and `Acks::prune`;
     /// - announces the values of topics with `latest`;
     /// - requests markers from the peers (`sync`), so that positions stay fresh;
-    /// - sends marks to the subscribers of some stripes, so that each topic gets one before half of
-    ///   the shortest age has passed;
+    /// - finishes the passes of the logs;
+    /// - sends the marks that are due;
     /// - forgets starts that ended long ago.
     ///
     /// Also reads the ends of lost nodes (`read_ends`) and meets the peers (`follow_peers`), at
@@ -80,7 +80,7 @@ impl HistoryService {
 
     async fn tend_logs(&self) {
         let history = self.registry.history();
-        let (mut ticks, mut stripe) = (self.clock.ticks(UPKEEP_INTERVAL), 0);
+        let (mut ticks, mut second) = (self.clock.ticks(UPKEEP_INTERVAL), 0);
         // The rules of the last two ticks, the older ones first.
         let mut former = [(); 2].map(|()| Arc::<HistoryRules>::default());
         loop {
@@ -108,17 +108,20 @@ impl HistoryService {
             self.rules_age.note(&rules, self.clock.unix_ms());
             // Messages that were on their way into a log at a change still have the former rule.
             self.apply_rules(&former[0]);
+            if !Arc::ptr_eq(&former[1], &rules) {
+                self.registry.note_rules(rules.differences(&former[1]).as_deref());
+            }
             former = [former[1].clone(), rules.clone()];
             history.progress.lock().set_ages(rules.clone(), self.clock.now());
             history.acks.prune();
+            self.finish_passes().await;
             // Without rules of its own, this node can still have copies.
-            let (shortest, longest) =
-                rules.ages().unwrap_or((Keep::DEFAULT.age, Keep::DEFAULT.age));
-            self.expire_logs(longest).await;
+            self.expire_logs(rules.longest_age().unwrap_or(Keep::DEFAULT.age)).await;
             if self.subscribers.needs_marks.swap(false, Ordering::Relaxed) {
-                self.push_marks(0, Duration::ZERO).await;
+                self.push_marks((0..STRIPES).map(|stripe| (stripe, Periods::ALL))).await;
             }
-            stripe = self.push_marks(stripe, shortest).await;
+            self.push_marks(self.registry.due_marks(second)).await;
+            second += 1;
         }
     }
 
@@ -172,19 +175,21 @@ impl HistoryService {
         history.progress.lock().forget_ended(ago(now, longest + OMITTED_AFTER));
     }
 
-    /// Sends marks for the topics of some stripes, and returns the next stripe. All get their turn
-    /// before half of the shortest age has passed.
-    async fn push_marks(&self, from: usize, shortest: Duration) -> usize {
-        let seconds = (shortest / 2).as_secs().saturating_sub(1).max(1);
-        let count = STRIPES.div_ceil(usize::try_from(seconds).unwrap_or(usize::MAX));
-        let to = STRIPES.min(from + count);
+    async fn push_marks(&self, stripes: impl IntoIterator<Item = (usize, Periods)>) {
         // With very many topics, other tasks need the thread in between.
         let mut budget = YieldBudget::new(self.clock);
-        for stripe in from..to {
-            let (stripes, now) = (stripe..stripe + 1, self.clock.now());
-            budget.next(async { self.registry.push_marks(stripes, &self.origin, now) }).await;
+        for (stripe, due) in stripes {
+            let now = self.clock.now();
+            budget.next(async { self.registry.push_marks(stripe, due, &self.origin, now) }).await;
         }
-        if to == STRIPES { 0 } else { to }
+    }
+
+    /// Returns when all logs have followed their deletions and rules. Several tasks can call it.
+    pub(super) async fn finish_passes(&self) {
+        while self.registry.history().continue_passes() {
+            tokio::task::yield_now().await;
+        }
+        self.note_new_latest();
     }
 
     async fn follow_latest(&self) {

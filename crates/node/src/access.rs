@@ -3,7 +3,7 @@
 //! neither replaces the other.
 //!
 //! The authenticator looks up a cluster key when a client sends it, so a new key needs no work
-//! here. After a revocation, the broker checks the clients of the revoked keys. It checks all
+//! here. After a change of a key or a namespace, the broker checks only its clients. It checks all
 //! clients after SIGHUP, after a Raft snapshot, and when the node changes its group.
 
 use std::collections::BTreeSet;
@@ -14,13 +14,14 @@ use parking_lot::Mutex;
 use waxwing_base::types::Time;
 use waxwing_broker::{Authenticator, Broker};
 use waxwing_config::{Config, StaleKeys};
-use waxwing_control::model::AccessChange;
+use waxwing_control::model::{AccessChange, ControlState};
 use waxwing_control::service::{ChangeCursor, ControlHandle};
 use waxwing_rights::AccessPolicy;
+use waxwing_rights::cluster::{ClusterAccess, ClusterQuotas};
 use waxwing_rights::development::{self, Defaults};
 use waxwing_rights::jwks::{JwkSet, PublishedKeys, PublishedSet};
 use waxwing_runtime::log;
-use waxwing_runtime::supervise::{Clock, Shutdown};
+use waxwing_runtime::supervise::{Clock, Shutdown, blocking_if_large};
 
 /// With `security.stale_keys = "refuse"`, the node accepts cluster keys for this time after a Raft
 /// leader has last confirmed its copy of the state.
@@ -48,8 +49,13 @@ pub(super) struct AccessUpdater {
 struct AccessState {
     /// The policy of the access file. `None` if there is no file.
     file: Option<Arc<AccessPolicy>>,
+    /// The broker's policy. `None` if the next one must start from `file`.
+    policy: Option<Arc<AccessPolicy>>,
     /// The broker has all changes of the Raft state up to here.
     seen: ChangeCursor,
+    /// The quotas with these changes, and a revision that they include.
+    quotas: ClusterQuotas,
+    revision: u64,
     /// Whether cluster keys are refused, because the copy of the Raft state may be outdated.
     closed: bool,
     /// How many cluster keys have the id of a key in the file. Ids are random, so this happens only
@@ -88,7 +94,10 @@ impl AccessUpdater {
         let development = development.transpose().map_err(anyhow::Error::msg)?;
         let current = AccessState {
             file: security.access.clone(),
+            policy: None,
             seen: ChangeCursor::default(),
+            quotas: ClusterQuotas::default(),
+            revision: 0,
             // A node that has just started has seen no leader, and the state on its disk may be
             // old.
             closed: security.stale_keys == StaleKeys::Refuse,
@@ -99,7 +108,10 @@ impl AccessUpdater {
         let stale_keys = security.stale_keys;
         let current = Mutex::new(current);
         let updater = Self { broker, control, clock, stale_keys, development, current };
-        updater.set(&mut updater.current.lock(), None);
+        let mut current = updater.current.lock();
+        updater.read_changes(&mut current);
+        updater.set(&mut current, None);
+        drop(current);
         Ok(updater)
     }
 
@@ -117,7 +129,7 @@ impl AccessUpdater {
         let is_used = |address: &str| file.key_addresses().any(|used| used == address);
         Arc::make_mut(&mut current.published).retain(|address, _| is_used(address));
         log_left_out_keys(&file);
-        current.file = Some(file);
+        (current.file, current.policy) = (Some(file), None);
         self.set(&mut current, None)
     }
 
@@ -167,7 +179,7 @@ impl AccessUpdater {
         }
         Arc::make_mut(&mut current.published).insert(address.into(), after);
         // This change concerns all clients with tokens.
-        let ended = self.set(&mut current, Some(&BTreeSet::from([AccessChange::Namespaces])));
+        let ended = self.set(&mut current, Some(&BTreeSet::from([AccessChange::Tokens])));
         if let Some(ended) = ended.filter(|ended| *ended > 0) {
             log::info!(sessions = ended, "ended sessions whose tokens are no longer valid");
         }
@@ -187,10 +199,20 @@ impl AccessUpdater {
         self.apply(&mut current, closed);
     }
 
+    /// Returns the changes of the Raft state since the last call, and updates the quotas.
+    fn read_changes(&self, current: &mut AccessState) -> Option<BTreeSet<AccessChange>> {
+        // Read first, so that the changes include this revision.
+        current.revision = self.control.read(ControlState::revision);
+        let changes = self.control.access_since(&mut current.seen);
+        self.control.update_quotas(&mut current.quotas, changes.as_ref());
+        changes
+    }
+
     fn apply(&self, current: &mut AccessState, closed: bool) {
-        let mut seen = current.seen;
-        let changes = self.control.access_since(&mut seen);
-        if changes.as_ref().is_some_and(BTreeSet::is_empty) && current.closed == closed {
+        let changes = self.read_changes(current);
+        let revision = current.policy.as_ref().and_then(|policy| policy.cluster_revision());
+        let is_same = current.closed == closed && revision == Some(current.revision);
+        if is_same && changes.as_ref().is_some_and(BTreeSet::is_empty) {
             return;
         }
         if current.closed != closed && closed {
@@ -204,7 +226,6 @@ impl AccessUpdater {
         }
         current.closed = closed;
         let ended = self.set(current, changes.as_ref());
-        current.seen = seen;
         if let Some(ended) = ended.filter(|ended| *ended > 0) {
             log::info!(sessions = ended, "ended sessions whose keys were revoked or changed");
         }
@@ -223,12 +244,19 @@ impl AccessUpdater {
         if changes.is_none() || current.overridden > 0 {
             current.overridden = file.count_overridden(&self.control);
         }
-        let mut cluster = self.control.access(current.closed, current.overridden);
+        let mut quotas = current.quotas.clone();
         if let Some((_, defaults)) = &self.development {
-            defaults.add_to(&mut cluster.quotas);
+            defaults.add_to(&mut quotas);
         }
-        let access = file.with_cluster(cluster).with_published(current.published.clone());
-        self.broker.update_access(&Arc::new(access), changes)
+        let AccessState { revision, closed, overridden, .. } = *current;
+        let keys = Arc::new(self.control.clone());
+        let cluster = ClusterAccess { keys, quotas, revision, closed, overridden };
+        let len =
+            changes.map_or_else(|| self.control.read(ControlState::namespace_count), BTreeSet::len);
+        let former = current.policy.take().unwrap_or(file);
+        let access = blocking_if_large(len, || former.with_cluster(cluster));
+        let access = Arc::new(access.with_published(current.published.clone()));
+        self.broker.update_access(current.policy.insert(access), changes)
     }
 
     /// Runs until the shutdown.

@@ -1,5 +1,6 @@
 //! Reports this node's load to the members, and whether they have copies of its history. It also
-//! stores the members. Membership rounds the load, and limits how often it is sent.
+//! stores the members, and measures how late tasks run. Membership rounds the load, and limits how
+//! often it is sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,8 +34,11 @@ pub(super) async fn report(parts: Arc<Parts>) {
             file.write(parts.membership.remembered());
         }
         let interval = if history_digest == Some(0) { COPYING_INTERVAL } else { INTERVAL };
+        let due = parts.clock.next_multiple(interval);
         tokio::select! {
-            () = parts.clock.next_tick(interval) => {}
+            () = parts.clock.next_tick(interval) => {
+                parts.supervisor.note_delay(due, parts.clock.now());
+            }
             // The pause lets the copier see the change first.
             () = async { _ = members.changed().await; tokio::time::sleep(COPYING_INTERVAL).await },
                 if file.is_some() || history_digest.is_some() => {}

@@ -129,7 +129,10 @@ impl Reporting {
         *observer.policy.write() = self.policy.clone();
         deps.replicator.observe(observer.clone());
         deps.router.observe(observer.clone());
-        SubscriptionObserver::changed(&**observer, &deps.router.subscribed_topics(), true);
+        for slice in deps.router.subscribed_topics().chunks(STEPS_AT_ONCE) {
+            SubscriptionObserver::changed(&**observer, slice, true);
+            consume_budget().await;
+        }
         for topic in self.subscribed.extract_if(|topic| !observer.is_reported(topic)) {
             shared.records.set_subscribers(&topic, false);
         }
@@ -141,6 +144,7 @@ impl Reporting {
                 query = page.next.map(|after| Query { after: Some(after), ..Query::default() });
                 consume_budget().await;
             }
+            consume_budget().await;
         }
         self.note_all(self.now()).await;
     }

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use waxwing_base::types::{Namespace, Time};
+use waxwing_runtime::supervise::blocking_if_large;
 use waxwing_webhook::CallError;
 
 use crate::subject::{Phase, Progress, Subject};
@@ -85,7 +86,7 @@ impl Table {
     }
 
     pub(crate) fn subjects(&self) -> Vec<Subject> {
-        self.entries.keys().cloned().collect()
+        blocking_if_large(self.entries.len(), || self.entries.keys().cloned().collect())
     }
 
     /// The subjects that have begun and not ended.

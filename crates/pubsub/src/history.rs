@@ -25,11 +25,10 @@ mod receipts;
 mod rule_log;
 pub mod stamp;
 
-use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::Notify;
 use waxwing_base::history_rules::{HistoryRules, Keep};
 use waxwing_base::types::Topic;
@@ -38,7 +37,7 @@ use super::Mailbox;
 use super::once::{KeyUse, OnceKey};
 pub use acks::{Acks, SecondCopy};
 pub use copies::Copies;
-pub use log::{Deletion, Log, LogLimits};
+pub use log::{DeletedCount, Deletion, Log, LogLimits};
 pub use merge::{Answers, LogPart, Loss, MissedMessages, ReadRange, StartInfo, merge};
 pub use position::{Position, Since, Start};
 pub use progress::Progress;
@@ -112,21 +111,29 @@ impl History {
         self.keep(topic).is_some_and(|keep| keep.latest && keep.messages == 1)
     }
 
-    /// Lets the messages in all logs follow changed rules. A topic whose rule is gone loses its
-    /// messages. Returns whether a topic with messages has begun to keep its latest one.
-    pub fn apply_rules(&self, former: &HistoryRules, rules: &HistoryRules) -> bool {
-        let mut topics = HashSet::new();
-        self.each_log(|log| topics.extend(log.topics(|name| rules.differs_from(former, name))));
-        let is_latest = |keep: Option<Keep>| keep.is_some_and(|keep| keep.latest);
-        let mut has_new_latest = false;
-        for topic in &topics {
-            let (before, keep) = (former.of(topic), rules.of(topic));
-            if keep != before {
-                self.each_log(|log| log.set_keep(topic, keep));
-                has_new_latest |= is_latest(keep) && !is_latest(before);
+    /// Lets the messages in all logs follow changed rules.
+    pub fn apply_rules(&self, former: &Arc<HistoryRules>, rules: &Arc<HistoryRules>) {
+        let changed = rules.differences(former);
+        self.each_log(|log| log.follow_rules(former, rules, changed.as_deref()));
+    }
+
+    /// Whether a topic with messages has begun to keep its latest one since the last call.
+    pub fn take_new_latest(&self) -> bool {
+        let mut has_any = false;
+        self.each_log(|log| has_any |= std::mem::take(&mut log.has_new_latest));
+        has_any
+    }
+
+    /// Handles one slice of an unfinished pass. Returns false if no log has one.
+    pub fn continue_passes(&self) -> bool {
+        let mut has_worked = false;
+        self.each_log(|log| {
+            if !has_worked && log.has_passes() {
+                log.continue_passes();
+                has_worked = true;
             }
-        }
-        has_new_latest
+        });
+        has_worked
     }
 
     /// The topic has, or had, a confirmed message with this stamp. Earlier messages are no longer
@@ -165,7 +172,10 @@ impl History {
     }
 
     fn each_log(&self, mut visit: impl FnMut(&mut Log)) {
-        visit(&mut self.own.lock());
+        let mut own = self.own.lock();
+        visit(&mut own);
+        // A publish that waits gets the log before the next slice of a pass.
+        MutexGuard::unlock_fair(own);
         self.copies.lock().logs().for_each(visit);
     }
 }

@@ -17,7 +17,7 @@
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -33,6 +33,7 @@ use queue::{Awaited, QueueState, UNLIMITED};
 
 pub use behind::{Fill, Hole};
 pub use entry::{JoinRuns, MailboxEntry, Marker, concat_runs};
+pub use list::{MailboxList, Selection};
 pub use pacing::SlowLine;
 pub use unanswered::Unanswered;
 
@@ -40,6 +41,7 @@ mod aside;
 mod behind;
 mod entry;
 mod fair_queue;
+mod list;
 mod member;
 mod pacing;
 mod queue;
@@ -55,7 +57,8 @@ pub struct Mailbox {
     front: AtomicU8,
     is_member: AtomicBool,
     has_topics: AtomicBool,
-    place: AtomicU32,
+    /// Its block in a `MailboxList`.
+    block: u32,
     /// What the mailbox subscribes to. Empty for a link.
     ///
     /// The broker locks the subscriptions until the router has carried out a change of them. So a
@@ -133,7 +136,9 @@ pub struct MailboxReport {
     /// Messages that the writer has taken.
     pub delivered: u64,
     pub dropped: u64,
+    /// Since the last call of `take_gaps`.
     pub gaps: GapCounts,
+    pub is_closed: bool,
 }
 
 impl Mailbox {
@@ -146,7 +151,7 @@ impl Mailbox {
             front: AtomicU8::new(Front::Other as u8),
             is_member: AtomicBool::new(false),
             has_topics: AtomicBool::new(false),
-            place: AtomicU32::new(0),
+            block: 0,
             subscriptions: Mutex::default(),
             state: Mutex::new(QueueState::new(limit)),
         }
@@ -190,16 +195,6 @@ impl Mailbox {
 
     pub fn session(&self) -> SessionId {
         self.session
-    }
-
-    /// Position in a list of its owner, as `set_place` has set it.
-    pub fn place(&self) -> usize {
-        self.place.load(Ordering::Relaxed) as usize
-    }
-
-    pub fn set_place(&self, place: usize) {
-        let place = u32::try_from(place).expect("fewer than 4 billion mailboxes");
-        self.place.store(place, Ordering::Relaxed);
     }
 
     /// Whether the mailbox uses `Copies::EachMatch`.
@@ -401,6 +396,7 @@ impl Mailbox {
             delivered: state.delivered,
             dropped: state.dropped(),
             gaps: state.gaps(),
+            is_closed: state.is_closed(),
         }
     }
 }

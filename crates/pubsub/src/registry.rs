@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 use smallvec::SmallVec;
@@ -26,6 +26,7 @@ use namespace_topics::NamespaceTopics;
 use push::{Slices, push_send_queues};
 
 mod kept;
+mod marks;
 mod matches;
 mod namespace_topics;
 mod push;
@@ -34,6 +35,7 @@ mod repeats;
 mod unkept;
 
 pub use kept::KeptPublish;
+pub use marks::Periods;
 pub use queries::RegistryCounts;
 
 /// Number of stripes, for `Registry::push_marks`.
@@ -76,6 +78,8 @@ pub struct Delivery {
 #[derive(Debug)]
 pub struct Registry {
     stripes: Box<[Mutex<Stripe>]>,
+    /// For each stripe, the `Periods` that its topics may have.
+    periods: Box<[AtomicU16]>,
     /// Its locks are taken after the locks of the stripes.
     namespace_topics: NamespaceTopics,
     patterns: RwLock<PatternMap<PatternSubscribers>>,
@@ -112,6 +116,7 @@ impl Registry {
     pub fn new(start: Start) -> Self {
         Self {
             stripes: (0..STRIPES).map(|_| Mutex::default()).collect(),
+            periods: (0..STRIPES).map(|_| AtomicU16::new(0)).collect(),
             namespace_topics: NamespaceTopics::default(),
             patterns: RwLock::default(),
             pattern_clock: AtomicU64::new(0),
@@ -139,9 +144,13 @@ impl Registry {
         &self.meters
     }
 
-    fn stripe(&self, topic: &Topic) -> &Mutex<Stripe> {
+    fn stripe_of(topic: &Topic) -> usize {
         // The high bits, because the hash table of a stripe uses the low ones.
-        &self.stripes[(topic.hash64() >> 54) as usize % STRIPES]
+        (topic.hash64() >> 54) as usize % STRIPES
+    }
+
+    fn stripe(&self, topic: &Topic) -> &Mutex<Stripe> {
+        &self.stripes[Self::stripe_of(topic)]
     }
 
     /// Returns false if the mailbox was subscribed already.
@@ -155,6 +164,7 @@ impl Registry {
         let added = entry.subscribers.add(mailbox);
         if added && entry.subscribers.len() == 1 {
             self.namespace_topics.add(topic);
+            self.note_period(topic);
         }
         self.subscriptions.fetch_add(u64::from(added), Ordering::Relaxed);
         added

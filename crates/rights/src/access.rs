@@ -13,7 +13,7 @@ use waxwing_base::origin::AllowedOrigin;
 use waxwing_base::types::Namespace;
 
 pub use super::auth_error::AuthError;
-use super::cluster::{ClusterAccess, ClusterKey, ClusterKeys};
+use super::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas};
 use super::issuers::Issuers;
 use super::jwks::PublishedKeys;
 use super::key::{self, KeyHash};
@@ -181,10 +181,13 @@ impl AccessPolicy {
         Ok(Self { file: Arc::new(file), quotas, ..Self::default() })
     }
 
-    /// The policy of the file, combined with `cluster` instead of earlier cluster data.
+    /// The policy of the file, combined with `cluster` instead of earlier cluster data. The work
+    /// depends on the number of quotas that differ from those data.
     #[must_use]
     pub fn with_cluster(&self, cluster: ClusterAccess) -> Self {
-        let quotas = self.file.quotas.with_cluster(&cluster.quotas);
+        let none = ClusterQuotas::default();
+        let former = self.cluster.as_ref().map_or(&none, |former| &former.quotas);
+        let quotas = self.quotas.with_cluster(&self.file.quotas, former, &cluster.quotas);
         let (file, published) = (self.file.clone(), self.published.clone());
         Self { file, quotas, cluster: Some(cluster), published }
     }
@@ -275,7 +278,7 @@ impl AccessPolicy {
 
     /// Whether the node applies topic rules that are stored in the cluster.
     pub fn has_cluster_rules(&self) -> bool {
-        let mut quotas = self.cluster.iter().flat_map(|cluster| &cluster.quotas);
+        let mut quotas = self.cluster.iter().flat_map(|cluster| cluster.quotas.iter());
         let is_ignored = |name: &str| self.overrides_namespace(name) || self.app_of(name).is_some();
         quotas.any(|(name, quota)| quota.rules.is_some() && !is_ignored(name))
     }

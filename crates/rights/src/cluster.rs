@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use sha2::{Digest as _, Sha256};
+use waxwing_base::name_map::NameMap;
 
 use super::Quota;
 use super::key::KeyHash;
@@ -46,9 +47,9 @@ pub struct KeyVersion {
     pub revision: u64,
 }
 
-/// Quotas by namespace or template. Longer templates come first, and templates of equal length are
-/// sorted by name.
-pub type ClusterQuotas = Vec<(Box<str>, Arc<Quota>)>;
+/// Quotas by namespace or template. The longest template applies, and of equally long ones the
+/// first by name.
+pub type ClusterQuotas = NameMap<Arc<Quota>>;
 
 /// Keys and quotas stored in the cluster, as the `Authenticator` sees them.
 #[derive(Debug, Clone)]
@@ -103,7 +104,7 @@ mod tests {
     use super::super::key::{KeyHash, RANDOM_LEN, generate};
     use super::super::raw::RawRights;
     use super::super::{AccessPolicy, Action, AuthError, Quota};
-    use super::{ClusterAccess, ClusterKey, ClusterKeys, KeyVersion};
+    use super::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
 
     #[derive(Debug, Default)]
     struct KeyStore(Mutex<BTreeMap<String, ClusterKey>>);
@@ -148,7 +149,7 @@ mod tests {
     fn cluster(store: &Arc<KeyStore>) -> ClusterAccess {
         ClusterAccess {
             keys: store.clone(),
-            quotas: Vec::new(),
+            quotas: ClusterQuotas::default(),
             revision: 1,
             closed: false,
             overridden: 0,
@@ -225,21 +226,26 @@ mod tests {
         };
         let file = file(&(entry("a", 1) + &entry("t-*", 2)));
         let quotas = [("*", 10), ("a", 11), ("b", 12), ("t-1", 13), ("t-*", 14), ("u-*", 15)];
-        let quotas = quotas.map(|(name, sessions)| (name.into(), quota(sessions)));
+        let quotas = quotas.map(|(name, sessions)| (name, quota(sessions)));
         let store = Arc::new(KeyStore::default());
         let of = |access: &AccessPolicy, name: &str| {
             let quota = access.quotas().of(&Namespace::parse(name).unwrap()).cloned();
             quota.and_then(|quota| quota.sessions)
         };
-        let both = file.with_cluster(ClusterAccess { quotas: quotas.to_vec(), ..cluster(&store) });
+        let both = file.with_cluster(ClusterAccess {
+            quotas: quotas.iter().cloned().collect(),
+            ..cluster(&store)
+        });
         for (name, sessions) in
             [("a", 1), ("b", 12), ("t-1", 13), ("t-2", 2), ("u-1", 15), ("other", 10)]
         {
             assert_eq!(of(&both, name), Some(sessions), "{name}");
         }
         // New cluster quotas replace earlier ones. Quotas of the file stay.
-        let later =
-            both.with_cluster(ClusterAccess { quotas: quotas[2..3].to_vec(), ..cluster(&store) });
+        let later = both.with_cluster(ClusterAccess {
+            quotas: quotas[2..3].iter().cloned().collect(),
+            ..cluster(&store)
+        });
         for (name, sessions) in [("a", Some(1)), ("b", Some(12)), ("t-1", Some(2)), ("u-1", None)] {
             assert_eq!(of(&later, name), sessions, "{name}");
         }

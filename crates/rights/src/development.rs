@@ -88,12 +88,16 @@ impl Defaults {
 
     /// Adds the defaults to the namespaces that a developer has set. Those settings come first.
     pub fn add_to(&self, quotas: &mut ClusterQuotas) {
-        for (_, quota) in quotas.iter_mut() {
+        for (name, quota) in quotas.clone().iter() {
             let rules = quota.rules.as_ref().map_or(self.rules.clone(), |set| self.behind(set));
-            Arc::make_mut(quota).rules = Some(rules);
+            quotas.set(name, Some(Arc::new(Quota { rules: Some(rules), ..Quota::clone(quota) })));
         }
         let of_others = Quota { rules: Some(self.rules.clone()), ..Quota::NONE };
-        quotas.extend([(DEMO_NAMESPACE.into(), self.demo.clone()), ("*".into(), of_others.into())]);
+        for (name, quota) in [(DEMO_NAMESPACE, self.demo.clone()), ("*", of_others.into())] {
+            if quotas.get(name).is_none() {
+                quotas.set(name, Some(quota));
+            }
+        }
     }
 
     fn behind(&self, set: &Arc<TopicRules>) -> Arc<TopicRules> {
@@ -145,6 +149,7 @@ mod tests {
     use waxwing_base::types::Namespace;
 
     use super::{DEMO_ISSUER, DEMO_NAMESPACE, Defaults, ISSUER, claims, sign};
+    use crate::cluster::ClusterQuotas;
     use crate::token::Claims;
     use crate::{EventRoute, JoinRule};
 
@@ -170,9 +175,9 @@ mod tests {
             (Some(flag), "room", "chat", Handler, flag),
             (Some(flag), "game", "move", Handler, own),
         ] {
-            let mut quotas = vec![("shop".into(), set.clone())];
+            let mut quotas = ClusterQuotas::from_iter([("shop", set.clone())]);
             Defaults::new(handler).unwrap().add_to(&mut quotas);
-            let rules = quotas[0].1.rules.as_ref().unwrap();
+            let rules = quotas.get("shop").unwrap().rules.as_ref().unwrap();
             let found = match rules.event_route(topic.as_bytes(), event) {
                 EventRoute::Topic => "topic",
                 EventRoute::Refused => "refused",

@@ -3,15 +3,15 @@
 //! Like limits, quotas apply to each node separately. Only presences are counted in the complete
 //! cluster, because every node knows all of them.
 
-use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::hash::Hasher as _;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Deserializer, de};
 use siphasher::sip::SipHasher24;
 use waxwing_base::glob::matches;
 use waxwing_base::history_rules::{HistoryRules, KeptEvents, NamespaceHistory};
+use waxwing_base::name_map::NameMap;
 use waxwing_base::types::{Namespace, Topic};
 
 use super::apps::App;
@@ -71,16 +71,28 @@ impl Quota {
     pub const fn has_rate(&self) -> bool {
         self.publish.is_some() || self.publish_bytes.is_some()
     }
+
+    fn history(&self) -> NamespaceHistory {
+        self.rules.as_deref().map(TopicRules::history).unwrap_or_default()
+    }
+
+    fn names_kept_events(&self) -> bool {
+        self.rules.iter().flat_map(|rules| rules.raw()).any(|raw| raw.history_events.is_some())
+    }
 }
 
-/// Quotas of all namespaces.
+/// Quotas of all namespaces. A clone shares them.
 #[derive(Debug, Clone, Default)]
 pub struct Quotas {
-    by_name: HashMap<Box<str>, Arc<Quota>>,
+    by_name: NameMap<Arc<Quota>>,
     /// In the order of the file, followed by the templates stored in the cluster.
     templates: Vec<(Box<str>, Arc<Quota>)>,
     /// The rules of an app apply to all of its namespaces, also to those with their own quota.
     apps: Vec<(Arc<App>, Arc<Quota>)>,
+    history: HistoryRules,
+    /// Number of quotas in `by_name` whose rules name the events to keep.
+    naming_events: usize,
+    rules_digest: OnceLock<Option<u64>>,
 }
 
 #[derive(Deserialize)]
@@ -217,14 +229,35 @@ impl Quotas {
         let quota = Arc::new(quota);
         if name.contains('*') {
             self.templates.push((name, quota));
+            self.note_templates();
         } else {
-            self.by_name.insert(name, quota);
+            self.set(&name, Some(&quota));
         }
+    }
+
+    /// Replaces the quota of exactly this name.
+    fn set(&mut self, name: &str, quota: Option<&Arc<Quota>>) {
+        self.history.set(name, quota.map(|quota| quota.history()));
+        let former = self.by_name.set(name, quota.cloned());
+        let (former, new) = (former.as_deref(), quota.map(Arc::as_ref));
+        self.naming_events += usize::from(new.is_some_and(Quota::names_kept_events));
+        self.naming_events -= usize::from(former.is_some_and(Quota::names_kept_events));
+        if former.and_then(|it| it.rules.as_ref()) != new.and_then(|it| it.rules.as_ref()) {
+            self.rules_digest = OnceLock::new();
+        }
+    }
+
+    /// Call this after a change of `templates`.
+    fn note_templates(&mut self) {
+        let templates = self.templates.iter();
+        let history = templates.map(|(name, quota)| (name.clone(), Arc::new(quota.history())));
+        self.history.set_templates(history.collect());
+        self.rules_digest = OnceLock::new();
     }
 
     /// Gives each namespace of the app this quota, before the templates of the access file.
     pub(super) fn add_app(&mut self, app: &Arc<App>, quota: Quota) -> Result<(), String> {
-        if let Some(name) = self.by_name.keys().find(|name| app.has(name)) {
+        if let Some((name, _)) = self.by_name.iter().find(|(name, _)| app.has(name)) {
             return Err(format!(
                 "the namespace {name} belongs to the app {}; delete it from the access file",
                 app.name
@@ -235,12 +268,13 @@ impl Quotas {
             if name.contains('*') {
                 self.templates.insert(0, (name.as_str().into(), quota.clone()));
             } else {
-                self.by_name.insert(name.as_str().into(), quota.clone());
+                self.set(name, Some(&quota));
             }
         }
+        self.note_templates();
         for (name, limits) in &app.tenants {
             let own = Quota { rules: quota.rules.clone(), ..limits.clone() };
-            self.by_name.insert(name.as_str().into(), Arc::new(own));
+            self.set(name.as_str(), Some(&Arc::new(own)));
         }
         self.apps.push((app.clone(), quota));
         Ok(())
@@ -258,17 +292,34 @@ impl Quotas {
         }
     }
 
-    /// These quotas, followed by those stored in the cluster.
-    pub(super) fn with_cluster(&self, cluster: &ClusterQuotas) -> Self {
-        let is_template = |name: &str| name.contains('*');
-        let mut all = self.clone();
-        for (name, quota) in cluster.iter().filter(|(name, _)| !is_template(name)) {
-            all.by_name.entry(name.clone()).or_insert_with(|| self.with_app_rules(name, quota));
+    /// The quotas of `file`, followed by those stored in the cluster. `self` is the result for the
+    /// `former` ones, so only the changed namespaces need work.
+    pub(super) fn with_cluster(
+        &self,
+        file: &Self,
+        former: &ClusterQuotas,
+        cluster: &ClusterQuotas,
+    ) -> Self {
+        let (mut all, mut has_other_templates) = (self.clone(), false);
+        for name in cluster.differences(former) {
+            if name.contains('*') {
+                has_other_templates = true;
+            } else if file.by_name.get(name).is_none() {
+                all.set(
+                    name,
+                    cluster.get(name).map(|quota| file.with_app_rules(name, quota)).as_ref(),
+                );
+            }
         }
-        let mut templates: Vec<_> =
-            cluster.iter().filter(|(name, _)| is_template(name)).cloned().collect();
-        templates.sort_by(|(a, _), (b, _)| b.len().cmp(&a.len()).then_with(|| a.cmp(b)));
-        all.templates.extend(templates);
+        if has_other_templates {
+            let templates = cluster.iter().filter(|(name, _)| name.contains('*'));
+            let mut templates: Vec<(Box<str>, _)> =
+                templates.map(|(name, quota)| (name.into(), quota.clone())).collect();
+            // A stable sort, so that templates of equal length stay in the order of their names.
+            templates.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
+            all.templates = [file.templates.clone(), templates].concat();
+            all.note_templates();
+        }
         all
     }
 
@@ -277,7 +328,7 @@ impl Quotas {
     pub(super) fn override_entry(&self, name: &str) -> bool {
         let covers_it =
             |(template, _): &(Box<str>, _)| covers(template.as_bytes(), name.as_bytes());
-        self.by_name.contains_key(name)
+        self.by_name.get(name).is_some()
             || name.contains('*') && self.templates.iter().any(covers_it)
     }
 
@@ -305,27 +356,31 @@ impl Quotas {
     /// Identifies the topic rules of all namespaces: it is the same on nodes with the same rules.
     /// `None` if there are no rules.
     pub fn rules_digest(&self) -> Option<u64> {
-        let (mut hash, mut has_rules) = (SipHasher24::new(), false);
-        for (name, rules) in self.rules() {
-            let rules: Vec<_> = rules.raw().collect();
-            hash.write(&serde_json::to_vec(&(name, rules)).unwrap_or_default());
-            has_rules = true;
-        }
-        has_rules.then(|| hash.finish())
+        *self.rules_digest.get_or_init(|| {
+            // Each namespace adds the JSON `[name, rules]`. Names need no escapes.
+            let (mut hash, mut has_rules) = (SipHasher24::new(), false);
+            for (name, rules) in self.rules() {
+                for part in [b"[\"", name.as_bytes(), b"\",", rules.json(), b"]"] {
+                    hash.write(part);
+                }
+                has_rules = true;
+            }
+            has_rules.then(|| hash.finish())
+        })
     }
 
     /// The namespaces with topic rules by name, and then the templates in their order.
     pub(crate) fn rules(&self) -> impl Iterator<Item = (&str, &TopicRules)> {
-        let named: BTreeMap<_, _> = self.by_name.iter().collect();
-        let templates = self.templates.iter().map(|entry| (&entry.0, &entry.1));
-        let all = named.into_iter().chain(templates);
-        all.filter_map(|(name, quota)| Some((&**name, quota.rules.as_deref()?)))
+        let templates = self.templates.iter().map(|(name, quota)| (&**name, quota));
+        let all = self.by_name.iter().chain(templates);
+        all.filter_map(|(name, quota)| Some((name, quota.rules.as_deref()?)))
     }
 
     /// The rules for `Registry::set_kept_events`.
     pub fn kept_events(&self) -> Option<Arc<dyn KeptEvents>> {
-        let mut all = self.rules().flat_map(|(_, rules)| rules.raw());
-        all.any(|raw| raw.history_events.is_some()).then(|| Arc::new(self.clone()) as _)
+        let has_any =
+            self.naming_events > 0 || self.templates.iter().any(|(_, it)| it.names_kept_events());
+        has_any.then(|| Arc::new(self.clone()) as _)
     }
 
     /// Describes the rules of the files that have typos, or may keep events by mistake.
@@ -349,14 +404,7 @@ impl Quotas {
 
     /// The history settings of all namespaces.
     pub fn history_rules(&self) -> HistoryRules {
-        let of = |quota: &Arc<Quota>| {
-            let rules = quota.rules.as_ref();
-            Arc::new(rules.map_or_else(NamespaceHistory::default, |rules| rules.history()))
-        };
-        HistoryRules::new(
-            self.by_name.iter().map(|(name, quota)| (name.clone(), of(quota))).collect(),
-            self.templates.iter().map(|(name, quota)| (name.clone(), of(quota))).collect(),
-        )
+        self.history.clone()
     }
 
     /// The quota of this name, or else of the first template that matches it.
@@ -376,9 +424,14 @@ impl KeptEvents for Quotas {
 
 #[cfg(test)]
 mod tests {
+    use std::hash::Hasher as _;
+    use std::sync::Arc;
+
+    use siphasher::sip::SipHasher24;
     use waxwing_base::types::Namespace;
 
     use super::{Quota, Quotas, Rate, RawQuota};
+    use crate::topic_rules::{RawTopicRule, TopicRules};
 
     #[test]
     fn rate_is_number_unlimited_or_default() {
@@ -417,6 +470,20 @@ mod tests {
         assert_eq!(digest(&[a, b, "name = \"c\""]), digest(&[b, a]));
         assert_ne!(digest(&[a]), digest(&[a, b]));
         assert_eq!(digest(&["name = \"c\""]), None);
+    }
+
+    /// Nodes of version 0.6.0 compare their digests with this one.
+    #[test]
+    fn digest_hashes_names_and_rules_as_json() {
+        let mut quotas = Quotas::default();
+        let mut expected = SipHasher24::new();
+        for name in ["b", "a-*"] {
+            let rules = vec![RawTopicRule { pattern: "x".into(), ..RawTopicRule::default() }];
+            expected.write(&serde_json::to_vec(&(name, &rules)).unwrap());
+            let rules = Some(Arc::new(TopicRules::new(rules).unwrap()));
+            quotas.push(name.into(), Quota { rules, ..Quota::NONE });
+            assert_eq!(quotas.rules_digest(), Some(expected.finish()), "{name}");
+        }
     }
 
     #[test]

@@ -94,8 +94,25 @@ pub struct RawTopicRule {
 }
 
 /// The valid rules of a namespace.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TopicRules(Box<[TopicRule]>);
+#[derive(Clone, PartialEq, Eq)]
+pub struct TopicRules {
+    rules: Box<[TopicRule]>,
+    /// The result of `raw` as JSON, for the digest of all namespaces.
+    json: Box<[u8]>,
+}
+
+impl Default for TopicRules {
+    fn default() -> Self {
+        Self::of_parsed(Box::default())
+    }
+}
+
+impl fmt::Debug for TopicRules {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // `json` is left out, because it has the secrets of handlers.
+        f.debug_tuple("TopicRules").field(&self.rules).finish()
+    }
+}
 
 /// Who receives an event that a client sends to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -197,28 +214,38 @@ impl TopicRules {
         let mut rules = parsed.collect::<Result<Vec<_>, String>>()?;
         // A stable sort, so that the first of two equally long rules counts.
         rules.sort_by_key(|rule| std::cmp::Reverse(rule.fixed_len));
-        Ok(Self(rules.into()))
+        Ok(Self::of_parsed(rules.into()))
+    }
+
+    fn of_parsed(rules: Box<[TopicRule]>) -> Self {
+        let raw = Vec::from_iter(rules.iter().map(|rule| &rule.raw));
+        let json = serde_json::to_vec(&raw).unwrap_or_default().into();
+        Self { rules, json }
+    }
+
+    pub(super) fn json(&self) -> &[u8] {
+        &self.json
     }
 
     /// The same rules, whose handlers' calls these keys sign.
     pub(super) fn signed_with(&self, keys: &[[u8; 32]]) -> Self {
-        let mut rules = self.clone();
-        for rule in &mut rules.0 {
+        let mut rules = self.rules.clone();
+        for rule in &mut rules {
             rule.handler = rule.handler.as_ref().map(|it| Arc::new(it.signed_with(keys)));
             rule.raw.handler.iter_mut().for_each(|raw| raw.secret = None);
         }
-        rules
+        Self::of_parsed(rules)
     }
 
     /// The rules in the order in which they count.
     pub fn raw(&self) -> impl ExactSizeIterator<Item = &RawTopicRule> {
-        self.0.iter().map(|rule| &rule.raw)
+        self.rules.iter().map(|rule| &rule.raw)
     }
 
     /// The rules that concern history.
     pub fn history(&self) -> NamespaceHistory {
         let concerned = self
-            .0
+            .rules
             .iter()
             .filter(|rule| rule.history.is_some() || rule.raw.latest.or(rule.raw.store).is_some());
         let patterns = concerned.map(|rule| PatternHistory {
@@ -245,7 +272,7 @@ impl TopicRules {
         let storing = self.raw().filter(|raw| raw.store == Some(true) && raw.pattern != "*");
         storing.map(|raw| raw.pattern.as_str()).filter(move |pattern| {
             !self
-                .0
+                .rules
                 .iter()
                 .filter(keeps)
                 .any(|it| intersects(it.raw.pattern.as_bytes(), pattern.as_bytes()))
@@ -280,7 +307,7 @@ impl TopicRules {
         let applies = |rule: &&TopicRule| {
             [first, second].iter().any(|glob| covers(rule.raw.pattern.as_bytes(), glob))
         };
-        let rules: Vec<&TopicRule> = self.0.iter().filter(applies).collect();
+        let rules: Vec<&TopicRule> = self.rules.iter().filter(applies).collect();
         let latest = rules.iter().find_map(|rule| rule.raw.latest).unwrap_or_default();
         if !rules.iter().find_map(|rule| rule.history).map_or(latest, |keep| keep.is_some()) {
             return None;
@@ -305,7 +332,7 @@ impl TopicRules {
     }
 
     pub fn have_handlers(&self) -> bool {
-        self.0.iter().any(|rule| rule.handler.is_some())
+        self.rules.iter().any(|rule| rule.handler.is_some())
     }
 
     /// Returns an error if a rule has `state`, and none of its topics has a handler.
@@ -357,7 +384,7 @@ impl TopicRules {
 
     /// The handler of the topic.
     pub fn handler(&self, topic: &[u8]) -> Option<&Arc<Handler>> {
-        let mut of_handlers = self.0.iter().filter(|rule| rule.handler.is_some());
+        let mut of_handlers = self.rules.iter().filter(|rule| rule.handler.is_some());
         let rule = of_handlers.find(|rule| matches(rule.raw.pattern.as_bytes(), topic));
         rule?.handler.as_ref()
     }

@@ -67,8 +67,8 @@ impl Links for Router {
         is_gone || heard.is_some_and(|heard| self.is_dead(&peer.name, heard))
     }
 
-    fn mailboxes(&self) -> Vec<Arc<Mailbox>> {
-        self.mailboxes.read().iter().cloned().collect()
+    fn each_mailbox(&self, visit: &mut dyn FnMut(Arc<Mailbox>)) {
+        Self::each_mailbox(self, visit);
     }
 
     fn report_lost_history(&self, gap: &Gap) {

@@ -51,7 +51,8 @@ use waxwing_pubsub::{Mailbox, Origin, Registry};
 use waxwing_runtime::supervise::{Clock, SharedRun, Supervisor, Task};
 
 use self::groups::{GroupDeps, GroupRouter};
-use self::mailboxes::Mailboxes;
+use self::mailboxes::MailboxSurvey;
+pub use self::mailboxes::SlowMailbox;
 use self::peers::Peers;
 use self::pending_requests::{PeerRequests, SyncRequest};
 
@@ -62,7 +63,7 @@ pub use self::page_sessions::{AnnouncedSession, PageLookup, PageProbe, PageState
 pub use self::publish::{
     Confirm, DeliveryScope, EnqueuedPublish, MemberTrace, Publish, PublishError, Published,
 };
-pub use self::reports::{RouterReport, SlowMailbox, TopicReport};
+pub use self::reports::{RouterReport, TopicReport};
 pub use self::subscribe::{Confirmed, InactiveSubscriptions, SubscriptionObserver};
 pub use waxwing_history::{
     DeletionResult, ExpectedKeys, HistoryPage, HistoryReport, Join, TopicStart,
@@ -132,7 +133,7 @@ pub struct Router {
     new_pages: page_sessions::NewPages,
     peers: Arc<Peers>,
     /// Mailboxes of attachments.
-    mailboxes: RwLock<Mailboxes>,
+    mailboxes: RwLock<waxwing_pubsub::mailbox::MailboxList>,
     mailbox_ids: AtomicU64,
     /// Notified when a confirmation, a link or a member changes.
     progress: Notify,
@@ -151,9 +152,9 @@ pub struct Router {
     postponed: OnceLock<Weak<dyn PostponedPresences>>,
     has_published: AtomicBool,
     published: AtomicU64,
-    /// Gaps of mailboxes that are closed.
-    gaps_of_closed: Mutex<GapCounts>,
-    latest_report: Mutex<reports::LatestReport>,
+    /// The gaps that `count_gaps` has taken from mailboxes.
+    gaps: Mutex<GapCounts>,
+    survey: Mutex<MailboxSurvey>,
     busy_topics: busy_topics::BusyTopics,
     groups: GroupRouter,
     busy_keys: repeats::BusyKeys,
@@ -232,8 +233,8 @@ impl Router {
             postponed: OnceLock::new(),
             has_published: AtomicBool::new(false),
             published: AtomicU64::new(0),
-            gaps_of_closed: Mutex::default(),
-            latest_report: Mutex::default(),
+            gaps: Mutex::default(),
+            survey: Mutex::default(),
             busy_topics: busy_topics::BusyTopics::default(),
             busy_keys: repeats::BusyKeys::default(),
             history_links: history::HistoryLinks::default(),

@@ -1,10 +1,9 @@
 //! Reports about the state of the router.
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use waxwing_base::types::{Namespace, NodeName, SessionId, Topic};
+use waxwing_base::types::{Namespace, NodeName, Topic};
 use waxwing_membership::Member;
 use waxwing_pubsub::gap::GapCounts;
 use waxwing_pubsub::mailbox::MailboxReport;
@@ -55,72 +54,22 @@ pub struct RouterReport {
     pub groups: GroupTotals,
 }
 
-/// The latest result of `RouterHandle::report`, which visits all mailboxes.
-#[derive(Debug, Default)]
-pub(super) struct LatestReport {
-    report: RouterReport,
-    slow: Arc<[SlowMailbox]>,
-}
-
-/// A mailbox that was over half full.
-#[derive(Debug, Clone)]
-pub struct SlowMailbox {
-    pub session: SessionId,
-    pub mailbox: MailboxReport,
-}
-
-/// The maximum length of `RouterHandle::slow_mailboxes`. It is larger than what operators see, so
-/// that a namespace with many slow clients seldom hides those of others.
-const SLOW_MAX: usize = 100;
-
 /// Number of topics that `RouterHandle::topics` describes before it yields.
 const TOPICS_AT_ONCE: usize = 250;
 
-/// Selects the fullest mailboxes.
-#[derive(Debug, Default)]
-struct FullestMailboxes(Vec<SlowMailbox>);
-
-impl FullestMailboxes {
-    fn add(&mut self, slow: SlowMailbox) {
-        self.0.push(slow);
-        if self.0.len() >= 2 * SLOW_MAX {
-            self.shorten();
-        }
-    }
-
-    fn shorten(&mut self) {
-        self.0.sort_by_key(|slow| Reverse(slow.mailbox.bytes));
-        self.0.truncate(SLOW_MAX);
-    }
-
-    fn finish(mut self) -> Arc<[SlowMailbox]> {
-        self.shorten();
-        self.0.into()
-    }
-}
-
-/// Reports that visit no mailboxes. They use the last result of `report`, which the session reaper
-/// calls every second.
 impl RouterHandle {
     pub fn meters(&self) -> &Meters {
         self.0.registry.meters()
     }
 
-    /// Like `report`, but values of mailboxes are up to a second old.
+    /// Like `report`, but values of mailboxes are up to a second old on any node.
     pub fn recent_report(&self) -> RouterReport {
-        let latest = self.0.latest_report.lock().report;
-        RouterReport {
-            gaps: latest.gaps,
-            mailboxes: latest.mailboxes,
-            mailbox_bytes: latest.mailbox_bytes,
-            slow_mailboxes: latest.slow_mailboxes,
-            ..self.without_mailboxes()
-        }
-    }
-
-    /// The fullest mailboxes of the last visit, the fullest first.
-    pub fn slow_mailboxes(&self) -> Arc<[SlowMailbox]> {
-        self.0.latest_report.lock().slow.clone()
+        let (mailboxes, gaps) = (self.0.mailboxes.read().len() as u64, *self.0.gaps.lock());
+        let (mailbox_bytes, slow_mailboxes) = {
+            let survey = self.0.survey.lock();
+            (survey.bytes, survey.slow)
+        };
+        RouterReport { gaps, mailboxes, mailbox_bytes, slow_mailboxes, ..self.without_mailboxes() }
     }
 
     /// The number of subscriptions that match a topic, also by patterns. Counts this node, and what
@@ -199,23 +148,10 @@ impl RouterHandle {
         }
     }
 
-    /// Visits all mailboxes.
+    /// On a node with many mailboxes, their values are up to a second old.
     pub fn report(&self) -> RouterReport {
-        let mut report = self.without_mailboxes();
-        report.gaps = *self.0.gaps_of_closed.lock();
-        let mut slow = FullestMailboxes::default();
-        for one in self.0.mailboxes.read().iter() {
-            let mailbox = one.report();
-            report.mailboxes += 1;
-            report.mailbox_bytes += mailbox.bytes as u64;
-            if mailbox.bytes > mailbox.limit / 2 {
-                report.slow_mailboxes += 1;
-                slow.add(SlowMailbox { session: one.session(), mailbox });
-            }
-            report.gaps.iter_mut().zip(mailbox.gaps).for_each(|(sum, gaps)| *sum += gaps);
-        }
-        *self.0.latest_report.lock() = LatestReport { report, slow: slow.finish() };
-        report
+        self.0.survey_few_mailboxes();
+        self.recent_report()
     }
 
     fn without_mailboxes(&self) -> RouterReport {
@@ -283,27 +219,5 @@ impl RouterHandle {
             })
         };
         self.0.membership.sees_expected() && members.live_peers().all(connected)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use waxwing_base::types::SessionId;
-    use waxwing_pubsub::mailbox::MailboxReport;
-
-    use super::{FullestMailboxes, SLOW_MAX, SlowMailbox};
-
-    #[test]
-    fn fullest_mailboxes_stay() {
-        let count = 5 * SLOW_MAX + 7;
-        let mut fullest = FullestMailboxes::default();
-        for at in 0..count {
-            // Each size once, in no order.
-            let mailbox = MailboxReport { bytes: at * 211 % count, ..MailboxReport::default() };
-            fullest.add(SlowMailbox { session: SessionId([0; 16]), mailbox });
-            assert!(fullest.0.len() < 2 * SLOW_MAX);
-        }
-        let bytes: Vec<_> = fullest.finish().iter().map(|slow| slow.mailbox.bytes).collect();
-        assert_eq!(bytes, (count - SLOW_MAX..count).rev().collect::<Vec<_>>());
     }
 }

@@ -235,14 +235,6 @@ impl Router {
         version
     }
 
-    /// Closes attachments that take no messages although some wait.
-    pub(super) fn close_stalled(&self, limit: Duration) {
-        let now = self.clock.now();
-        for mailbox in self.mailboxes.read().iter() {
-            mailbox.close_if_stalled(now, limit);
-        }
-    }
-
     /// Replaces messages by gaps if a link could not send them for `age`.
     pub(super) fn expire_send_queues(&self, age: Duration) {
         let now = self.clock.now();
@@ -268,19 +260,14 @@ impl RouterHandle {
 
     /// The topic of each subscription on this node. Visits all of them.
     pub fn subscribed_topics(&self) -> Vec<Topic> {
-        let mailboxes: Vec<_> = self.0.mailboxes.read().iter().cloned().collect();
         let mut topics = Vec::new();
-        for mailbox in mailboxes {
-            topics.extend(mailbox.subscriptions.lock().topics.iter().cloned());
-        }
+        self.0.each_mailbox(|it| topics.extend(it.subscriptions.lock().topics.iter().cloned()));
         topics
     }
 
     pub fn open_mailbox(&self, session: SessionId, copies: Copies) -> Arc<Mailbox> {
         let (id, limit) = (self.0.next_mailbox(), self.0.limits.get().mailbox);
-        let mailbox = Arc::new(Mailbox::with_copies(id, session, limit, copies));
-        self.0.mailboxes.write().add(mailbox.clone());
-        mailbox
+        self.0.mailboxes.write().add(Mailbox::with_copies(id, session, limit, copies))
     }
 
     /// Removes a mailbox with few subscriptions, and ends them.
@@ -296,8 +283,7 @@ impl RouterHandle {
         if mailbox.is_member() {
             self.0.groups.remove_member(mailbox, false);
         }
-        let gaps = mailbox.report().gaps;
-        self.0.gaps_of_closed.lock().iter_mut().zip(gaps).for_each(|(sum, gaps)| *sum += gaps);
+        self.0.count_gaps(mailbox);
         std::mem::take(&mut *mailbox.subscriptions.lock())
     }
 

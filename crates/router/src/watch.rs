@@ -49,7 +49,7 @@ impl Router {
                     self.announce_counts().await;
                     if tick == Tick::Round {
                         let limits = self.limits.get();
-                        self.close_stalled(limits.mailbox_stall);
+                        self.check_mailboxes(limits.mailbox_stall).await;
                         self.expire_send_queues(limits.link_window_age);
                         self.drop_unlinked_queues(limits.link_window_age);
                         self.forget_sent_interest();

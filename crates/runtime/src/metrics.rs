@@ -93,6 +93,7 @@ pub mod names {
     pub const GUARD_DISCONNECTS: &str = "waxwing_guard_disconnects_total";
     pub const AUTH_FAILURES: &str = "waxwing_auth_failures_total";
     pub const TASK_RESTARTS: &str = "waxwing_task_restarts_total";
+    pub const TASK_DELAY: &str = "waxwing_task_delay_seconds";
     pub const LOG_DROPPED: &str = "waxwing_log_lines_dropped_total";
     pub const INSECURE: &str = "waxwing_insecure";
     pub const CERTIFICATE_EXPIRY: &str = "waxwing_certificate_expiry_timestamp_seconds";
@@ -472,6 +473,12 @@ pub const TABLE: &[Metric] = {
         ),
         row(n::AUTH_FAILURES, Counter, &["front", "reason"], "Rejected credentials."),
         row(n::TASK_RESTARTS, Counter, &["task"], "Tasks restarted after they ended."),
+        row(
+            n::TASK_DELAY,
+            Histogram,
+            &[],
+            "How late the node's tasks run. A sample is the longest delay that the node has noticed since the last sample.",
+        ),
         row(n::LOG_DROPPED, Counter, &[], "Log lines dropped because stderr was not read in time."),
         row(n::INSECURE, Gauge, &[], "1 if clients can connect without TLS or without a key."),
         row(

@@ -22,6 +22,7 @@ mod turn;
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use slab::Slab;
@@ -86,6 +87,12 @@ impl Scheduler {
         drop(state);
         new_runners.for_each(|runner| runner::start(shared, runner));
         std::task::Wake::wake(task);
+    }
+
+    /// The longest time since the last call in which a runner with work has chosen no task. One task
+    /// has run or waited for a lock so long, or the runner had no thread.
+    pub fn take_longest_delay(&self) -> Duration {
+        std::mem::take(&mut self.0.state.lock().runners.longest_delay)
     }
 
     /// The namespaces whose tasks have run in the last seconds, the busiest first.

@@ -39,6 +39,8 @@ pub(super) struct Runners {
     idle: Vec<(usize, Waker)>,
     /// When the number of active runners last changed.
     changed: Time,
+    /// See `Scheduler::take_longest_delay`.
+    pub(super) longest_delay: Duration,
 }
 
 impl Runners {
@@ -75,9 +77,11 @@ impl Runners {
     }
 
     fn note_active(&mut self, runner: usize, now: Time) {
-        if self.active[runner].replace(now).is_none() {
+        match self.active[runner].replace(now) {
             // Tokio may poll a task that was not woken.
-            self.idle.retain(|(idle, _)| *idle != runner);
+            None => self.idle.retain(|(idle, _)| *idle != runner),
+            Some(Time::ZERO) => {}
+            Some(before) => self.longest_delay = self.longest_delay.max(now.since(before)),
         }
     }
 

@@ -98,7 +98,7 @@ impl StatusHandle {
         }
         let present = deps.replicator.topics().into_iter();
         let present = present.map(|(topic, count)| (topic, count.keys as u64));
-        let kept = deps.router.history().kept_topics().into_iter().map(|topic| (topic, 0));
+        let kept = deps.router.history().kept_topics(ROWS_MAX).into_iter().map(|topic| (topic, 0));
         let is_shown = |topic: &Topic| !topic.namespace().as_str().starts_with(INTERNAL);
         for (topic, present) in present.chain(kept).filter(|(topic, _)| is_shown(topic)) {
             let namespace = topic.namespace().tenant().to_string();

@@ -19,7 +19,7 @@ use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::key::KeyHash;
 use waxwing_router::{HistoryReport, RouterReport};
 use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
-use waxwing_runtime::supervise::{NamespaceLoad, TaskReport};
+use waxwing_runtime::supervise::{NamespaceLoad, Pauses, TaskReport};
 
 use super::database::DatabaseInputs;
 use super::redis::RefusedCommands;
@@ -104,6 +104,7 @@ pub(super) struct StatusInputs {
     pub tasks: Vec<TaskReport>,
     /// The busiest namespace first.
     pub load: Vec<NamespaceLoad>,
+    pub pauses: Pauses,
     /// Why the node has to stop.
     pub fatal: Option<String>,
     pub process: ProcessInputs,

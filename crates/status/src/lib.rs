@@ -239,7 +239,7 @@ impl StatusHandle {
         assemble::assemble(inputs, problems)
     }
 
-    /// Collects all inputs. This visits all mailboxes, presences, tasks and open files.
+    /// Collects all inputs. This visits all tasks and open files.
     fn gather(&self) -> StatusInputs {
         let mut inputs = self.collect_inputs(None);
         let tasks = std::mem::take(&mut inputs.tasks);
@@ -309,6 +309,7 @@ impl StatusHandle {
             limits: deps.limits.get(),
             tasks: latest.map_or_else(|| deps.supervisor.report(), |latest| latest.tasks.clone()),
             load: deps.supervisor.load(),
+            pauses: deps.supervisor.pauses(),
             fatal: deps.supervisor.fatal(),
             process: latest.map_or_else(process, |latest| latest.process),
             disk: latest.map_or_else(|| DiskInputs::of(deps.control.data_dir()?), |it| it.disk),

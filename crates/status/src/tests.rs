@@ -126,6 +126,7 @@ fn healthy() -> StatusInputs {
         limits: Arc::new(Limits::default()),
         tasks: Vec::new(),
         load: Vec::new(),
+        pauses: Default::default(),
         fatal: None,
         process: ProcessInputs { open_fds: Some(10), max_fds: Some(1_000), ..Default::default() },
         certificate: None,

@@ -101,10 +101,16 @@ impl StatusHandle {
         let shown = (named.chain(meters.overflow().map(|meter| (OTHER, meter))))
             .filter(|(name, _)| *name != probe::NAMESPACE && only.is_none_or(|only| only == *name));
         let mut all = BTreeMap::<String, Totals>::new();
+        let mut others = None::<Totals>;
         for (place, (name, meter)) in shown.enumerate() {
-            let name = if place < most { name } else { OTHER };
-            *all.entry(name.to_owned()).or_default() += meter.totals(now);
+            let sum = if place < most && name != OTHER {
+                all.entry(name.to_owned()).or_default()
+            } else {
+                others.get_or_insert_default()
+            };
+            *sum += meter.totals(now);
         }
+        all.extend(others.map(|sum| (OTHER.to_owned(), sum)));
         all
     }
 }

@@ -113,7 +113,7 @@ async fn only_revocation_of_renewed_credential_ends_client() {
     assert!(!client.closed().is_cancelled());
     keys.files.insert("a.secret".to_owned(), "x".repeat(40));
     // This change concerns only clients with tokens.
-    let changes = BTreeSet::from([AccessChange::Namespaces]);
+    let changes = BTreeSet::from([AccessChange::Tokens]);
     assert_eq!(node.broker().update_access(&keys.access(), Some(&changes)), Some(1));
     assert_eq!(end_of(&client).await, DisconnectReason::Revoked);
 }

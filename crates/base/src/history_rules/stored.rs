@@ -1,14 +1,14 @@
 //! Which topics are stored. A stored log has this as JSON, because the rules can change before the
 //! log is read again.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::{HistoryRules, NamespaceHistory, PatternHistory};
 use crate::glob::matches;
-use crate::types::Topic;
+use crate::name_map::NameMap;
+use crate::types::{Namespace, Topic};
 
 /// Patterns with their setting `store`. The first match applies.
 type Patterns = Vec<(String, bool)>;
@@ -16,24 +16,30 @@ type Patterns = Vec<(String, bool)>;
 /// The settings `store` of all namespaces.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredTopics {
-    by_name: BTreeMap<String, Patterns>,
+    by_name: NameMap<Patterns>,
     templates: Vec<(String, Patterns)>,
 }
 
 impl StoredTopics {
     pub fn of(rules: &HistoryRules) -> Self {
-        let pattern =
-            |it: &PatternHistory| Some((String::from_utf8_lossy(&it.glob).into_owned(), it.store?));
-        let named = |name: &str, history: &NamespaceHistory| {
-            (name.to_owned(), history.0.iter().filter_map(pattern).collect())
-        };
-        let all = Self {
-            by_name: rules.by_name.iter().map(|(name, it)| named(name, it)).collect(),
-            templates: rules.templates.iter().map(|(name, it)| named(name, it)).collect(),
-        };
-        let patterns = all.by_name.values().chain(all.templates.iter().map(|(_, it)| it));
-        let stores_any = patterns.flatten().any(|(_, store)| *store) && !rules.is_empty();
-        if stores_any { all } else { Self::default() }
+        let stores_any = rules.totals.storing > 0 && !rules.is_empty();
+        if stores_any { rules.stored.clone() } else { Self::default() }
+    }
+
+    pub(super) fn set(&mut self, name: &str, history: Option<&NamespaceHistory>) {
+        self.by_name.set(name, history.map(patterns));
+    }
+
+    pub(super) fn set_templates(&mut self, templates: &[(Box<str>, Arc<NamespaceHistory>)]) {
+        self.templates =
+            templates.iter().map(|(name, it)| (name.to_string(), patterns(it))).collect();
+    }
+
+    /// Like `HistoryRules::differences`. The list can have further namespaces.
+    pub fn differences(&self, other: &Self) -> Option<Vec<Namespace>> {
+        let names = self.by_name.differences(&other.by_name);
+        let names = names.filter_map(|name| Namespace::parse(name).ok());
+        (self.templates == other.templates).then(|| names.collect())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -45,6 +51,12 @@ impl StoredTopics {
         let patterns = self.by_name.get(name).or_else(|| first(&self.templates, name.as_bytes()));
         patterns.and_then(|patterns| first(patterns, topic.name())) == Some(&true)
     }
+}
+
+fn patterns(history: &NamespaceHistory) -> Patterns {
+    let pattern =
+        |it: &PatternHistory| Some((String::from_utf8_lossy(&it.glob).into_owned(), it.store?));
+    history.0.iter().filter_map(pattern).collect()
 }
 
 fn first<'a, T>(patterns: &'a [(String, T)], name: &[u8]) -> Option<&'a T> {

@@ -9,7 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use waxwing_base::types::{SessionId, Time};
+use waxwing_base::slices::SLICE;
+use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_control::model::AccessChange;
 
 use crate::AuthContext;
@@ -89,12 +90,17 @@ impl HttpWriters {
         !self.due.is_empty()
     }
 
-    /// Drops the writers that are due. Returns those whose key has expired.
+    pub(crate) fn has_due(&self, now: Time) -> bool {
+        self.due.first().is_some_and(|(due, _)| *due <= now)
+    }
+
+    /// Drops a slice of the writers that are due. Returns those whose key has expired.
     pub(crate) fn take_expired(&mut self, now: Time) -> Vec<SessionId> {
         let mut expired = Vec::new();
-        while let Some((due, session)) = self.due.first().copied()
-            && due <= now
-        {
+        for _ in 0..SLICE {
+            let Some(&(_, session)) = self.due.first().filter(|(due, _)| *due <= now) else {
+                break;
+            };
             self.due.pop_first();
             let writer = self.take(session);
             expired.extend(writer.filter(|writer| writer.is_auth_expired).map(|_| session));
@@ -103,19 +109,15 @@ impl HttpWriters {
     }
 
     /// See `ByKey::affected`.
-    pub(crate) fn affected(
-        &self,
-        changes: Option<&BTreeSet<AccessChange>>,
-    ) -> Vec<(SessionId, AuthContext)> {
-        let affected = self.by_key.affected(changes).into_iter();
-        affected.filter_map(|session| Some((session, self.auth_of(session)?.clone()))).collect()
+    pub(crate) fn affected(&self, changes: Option<&BTreeSet<AccessChange>>) -> Vec<SessionId> {
+        self.by_key.affected(changes)
     }
 
-    /// The writers with a token of a user of this name.
-    pub(crate) fn of_user(&self, user: &str) -> Vec<(SessionId, AuthContext)> {
-        let all = self.by_key.with_tokens().filter_map(|id| Some((id, self.auth_of(id)?)));
-        let own = all.filter(|(_, auth)| auth.subject() == Some(user));
-        own.map(|(session, auth)| (session, auth.clone())).collect()
+    /// The writers with a token of this user.
+    pub(crate) fn of_user(&self, namespace: &Namespace, user: &str) -> Vec<SessionId> {
+        let is_own =
+            |id: &SessionId| self.auth_of(*id).is_some_and(|it| it.subject() == Some(user));
+        self.by_key.with_tokens(namespace).filter(is_own).collect()
     }
 
     /// The context of the latest put.

@@ -8,28 +8,28 @@ use waxwing_base::types::small_set::SmallSet;
 use waxwing_base::types::{Namespace, SessionId};
 use waxwing_control::model::AccessChange;
 use waxwing_rights::AccessPolicy;
+use waxwing_runtime::supervise::blocking_if_large;
 
 use crate::sessions::decisions::{AttachmentId, Input};
-use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::{AuthContext, Broker, BrokerInner, DisconnectReason, Table};
 
-/// Clients by the id of their key. Clients with tokens are one more group.
+/// Clients by the id of their key. Clients with tokens are grouped by their namespace.
 #[derive(Debug)]
 pub(crate) struct ByKey<T> {
     keys: HashMap<Box<str>, SmallSet<T>>,
-    tokens: SmallSet<T>,
+    tokens: HashMap<Namespace, SmallSet<T>>,
 }
 
 impl<T> Default for ByKey<T> {
     fn default() -> Self {
-        Self { keys: HashMap::new(), tokens: SmallSet::default() }
+        Self { keys: HashMap::new(), tokens: HashMap::new() }
     }
 }
 
 impl<T: Copy + Eq + Hash> ByKey<T> {
     pub(crate) fn insert(&mut self, auth: &AuthContext, client: T) {
         if auth.is_token() {
-            self.tokens.insert(client);
+            self.tokens.entry(auth.namespace().clone()).or_default().insert(client);
         }
         let Some(id) = auth.key_id() else { return };
         match self.keys.get_mut(id) {
@@ -46,7 +46,12 @@ impl<T: Copy + Eq + Hash> ByKey<T> {
 
     pub(crate) fn remove(&mut self, auth: &AuthContext, client: T) {
         if auth.is_token() {
-            self.tokens.remove(&client);
+            if let Some(clients) = self.tokens.get_mut(auth.namespace())
+                && clients.remove(&client)
+                && clients.is_empty()
+            {
+                self.tokens.remove(auth.namespace());
+            }
         } else if let Some(id) = auth.key_id()
             && let Some(clients) = self.keys.get_mut(id)
         {
@@ -62,23 +67,38 @@ impl<T: Copy + Eq + Hash> ByKey<T> {
         self.keys.get(id).into_iter().flat_map(SmallSet::iter).copied()
     }
 
-    pub(crate) fn with_tokens(&self) -> impl Iterator<Item = T> {
-        self.tokens.iter().copied()
+    pub(crate) fn with_tokens(&self, namespace: &Namespace) -> impl Iterator<Item = T> {
+        self.tokens.get(namespace).into_iter().flat_map(SmallSet::iter).copied()
     }
 
     /// The clients that these changes can affect, or all clients if it is unknown what changed.
     pub(crate) fn affected(&self, changes: Option<&BTreeSet<AccessChange>>) -> Vec<T> {
         let Some(changes) = changes else {
-            let all = self.keys.values().chain([&self.tokens]);
+            let all = self.keys.values().chain(self.tokens.values());
             return all.flat_map(SmallSet::iter).copied().collect();
         };
-        let clients = changes.iter().filter_map(|change| match change {
-            AccessChange::KeyRevoked(id) => self.keys.get(id),
-            // A token needs a defined namespace. A key keeps its own.
-            AccessChange::Namespaces => Some(&self.tokens),
-        });
-        clients.flat_map(SmallSet::iter).copied().collect()
+        let mut groups: Vec<&SmallSet<T>> = Vec::new();
+        for change in changes {
+            if let AccessChange::KeyRevoked(id) = change {
+                groups.extend(self.keys.get(id));
+            }
+        }
+        // A token needs a defined namespace. A key keeps its own.
+        match changed_namespaces(changes).filter(|_| !changes.contains(&AccessChange::Tokens)) {
+            Some(names) => groups.extend(names.iter().filter_map(|name| self.tokens.get(name))),
+            None => groups.extend(self.tokens.values()),
+        }
+        groups.into_iter().flat_map(SmallSet::iter).copied().collect()
     }
+}
+
+/// The namespaces whose entries have changed. `None` if a template has changed.
+fn changed_namespaces(changes: &BTreeSet<AccessChange>) -> Option<Vec<Namespace>> {
+    let names = changes.iter().filter_map(|change| match change {
+        AccessChange::Namespace(name) => Some(Namespace::parse(name).ok()),
+        AccessChange::KeyRevoked(_) | AccessChange::Tokens => None,
+    });
+    names.collect()
 }
 
 impl Broker {
@@ -96,7 +116,11 @@ impl Broker {
         changes: Option<&BTreeSet<AccessChange>>,
     ) -> Option<usize> {
         let shared = &self.shared;
-        let closing = shared.authenticator.replace_policy(access)?;
+        // The first entry ends the tokens of all other namespaces.
+        let had_quotas = !shared.authenticator.policy()?.quotas().is_empty();
+        let changes = changes.filter(|_| had_quotas || access.quotas().is_empty());
+        let names = changes.and_then(changed_namespaces);
+        let closing = shared.authenticator.replace_policy(access, names.as_deref())?;
         shared.end_closed_topics(&closing);
         shared.end_clients_without_rules();
         shared.router.set_kept_events(access.quotas().kept_events());
@@ -116,17 +140,19 @@ impl Broker {
 /// Clients that may have lost their rights. They are checked without the lock of the table.
 #[derive(Default)]
 pub(super) struct Clients {
-    attachments: Vec<Arc<AttachmentState>>,
-    sessions: Vec<(SessionId, Arc<ClientInfo>)>,
-    http_writers: Vec<(SessionId, AuthContext)>,
+    attachments: Vec<AttachmentId>,
+    sessions: Vec<SessionId>,
+    http_writers: Vec<SessionId>,
 }
 
 impl Clients {
     /// See `ByKey::affected`.
     pub(super) fn affected(table: &Table, changes: Option<&BTreeSet<AccessChange>>) -> Self {
-        let attachments = table.attachments_by_key.affected(changes);
-        let sessions = table.clients_by_key.affected(changes);
-        Self::new(table, &attachments, &sessions, table.http_writers.affected(changes))
+        Self {
+            attachments: table.attachments_by_key.affected(changes),
+            sessions: table.clients_by_key.affected(changes),
+            http_writers: table.http_writers.affected(changes),
+        }
     }
 
     pub(super) fn of_user(table: &Table, namespace: &str, user: &str) -> Self {
@@ -135,20 +161,8 @@ impl Clients {
         // A session counts for its latest client. Its older attachment can be of another user.
         let all = sessions.iter().copied().chain(table.sessions.overlapping());
         let views = all.filter_map(|session| table.sessions.view(session));
-        let attachments: Vec<_> =
-            views.flat_map(|it| [it.attachment, it.older]).flatten().collect();
-        Self::new(table, &attachments, &sessions, table.http_writers.of_user(user))
-    }
-
-    fn new(
-        table: &Table,
-        attachments: &[AttachmentId],
-        sessions: &[SessionId],
-        http_writers: Vec<(SessionId, AuthContext)>,
-    ) -> Self {
-        let attachments = attachments.iter().filter_map(|id| table.attachments.get(id).cloned());
-        let sessions = sessions.iter().filter_map(|id| Some((*id, table.clients.get(id)?.clone())));
-        Self { attachments: attachments.collect(), sessions: sessions.collect(), http_writers }
+        let attachments = views.flat_map(|it| [it.attachment, it.older]).flatten().collect();
+        Self { attachments, sessions, http_writers: table.http_writers.of_user(&namespace, user) }
     }
 }
 
@@ -157,9 +171,25 @@ impl BrokerInner {
     /// Returns how many sessions ended.
     pub(super) fn end_clients(
         &self,
-        Clients { attachments, mut sessions, mut http_writers }: Clients,
+        clients: Clients,
         reason: impl Fn(&AuthContext) -> Option<DisconnectReason>,
     ) -> usize {
+        let len = clients.attachments.len() + clients.sessions.len() + clients.http_writers.len();
+        blocking_if_large(len, move || self.end_each(&clients, reason))
+    }
+
+    fn end_each(
+        &self,
+        clients: &Clients,
+        reason: impl Fn(&AuthContext) -> Option<DisconnectReason>,
+    ) -> usize {
+        let attachments =
+            self.look_up(&clients.attachments, |table, id| table.attachments.get(&id).cloned());
+        let mut sessions = self
+            .look_up(&clients.sessions, |table, id| Some((id, table.clients.get(&id)?.clone())));
+        let mut http_writers = self.look_up(&clients.http_writers, |table, id| {
+            Some((id, table.http_writers.auth_of(id)?.clone()))
+        });
         // Checked first, so that each attachment of these sessions ends for its own reason.
         sessions.retain(|(_, info)| reason(&info.auth).is_some());
         http_writers.retain(|(_, auth)| reason(auth).is_some());
@@ -228,7 +258,7 @@ mod tests {
         assert_eq!(affected(&[&revoked_a, &revoked_c]), [1, 2]);
         assert_eq!(clients.of(b.key_id().unwrap()).collect::<Vec<_>>(), [3]);
         assert_eq!(affected(&[&revoked_a, &revoked_b]), [1, 2, 3]);
-        assert!(affected(&[&AccessChange::Namespaces]).is_empty());
+        assert!(affected(&[&AccessChange::Tokens]).is_empty());
         assert_eq!(clients.affected(None).len(), 3);
         for (auth, client) in [(&a, 1), (&a, 2), (&b, 3)] {
             clients.remove(auth, client);

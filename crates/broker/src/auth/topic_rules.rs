@@ -10,6 +10,7 @@ use std::time::Duration;
 use waxwing_base::types::{Namespace, NodeName, SessionId, Topic};
 use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::{AccessPolicy, JoinRule};
+use waxwing_runtime::supervise::blocking_if_large;
 
 use crate::sessions::state::AttachmentState;
 use crate::{AuthContext, Authenticator, Broker, BrokerError, BrokerInner, DisconnectReason};
@@ -54,24 +55,26 @@ impl BrokerInner {
         if self.authenticator.missing_rules().is_none() {
             return;
         }
-        let attachments: Vec<_> = self.table.lock().attachments.values().cloned().collect();
-        for state in attachments {
+        self.each_attachment(|state| {
             if let Err(error) = self.authenticator.check_rules_known(&state.info().auth) {
                 state.end(DisconnectReason::ClosedByNode(error.to_string()));
             }
-        }
+        });
     }
 
     /// Ends the attachments that have joined a topic of these namespaces which is now closed. Their
     /// clients connect again and join their topics, and learn which ones are refused.
     pub(crate) fn end_closed_topics(&self, namespaces: &[Namespace]) {
-        if namespaces.is_empty() {
+        let is_attached = |name: &&Namespace| self.table.lock().by_namespace.contains_key(*name);
+        let attached: HashSet<&Namespace> = namespaces.iter().filter(is_attached).collect();
+        if attached.is_empty() {
             return;
         }
-        let attachments: Vec<_> = self.table.lock().attachments.values().cloned().collect();
-        for state in attachments.iter().filter(|state| has_closed_topic(state, namespaces)) {
-            state.end(DisconnectReason::TopicOff);
-        }
+        self.each_attachment(|state| {
+            if has_closed_topic(&state, &attached) {
+                state.end(DisconnectReason::TopicOff);
+            }
+        });
     }
 }
 
@@ -85,14 +88,15 @@ impl Broker {
     /// Ends the attachments of these sessions, because handlers consider their clients gone. When
     /// the clients join their topics again, the handlers learn that they are present.
     pub fn end_reported(&self, sessions: &HashSet<SessionId>) {
-        let attachments: Vec<_> = self.shared.table.lock().attachments.values().cloned().collect();
-        for state in attachments.iter().filter(|state| sessions.contains(&state.session())) {
-            state.end(DisconnectReason::ReportedLeft);
-        }
+        blocking_if_large(sessions.len(), || {
+            for state in sessions.iter().flat_map(|session| self.shared.attachments_of(*session)) {
+                state.end(DisconnectReason::ReportedLeft);
+            }
+        });
     }
 }
 
-fn has_closed_topic(state: &AttachmentState, namespaces: &[Namespace]) -> bool {
+fn has_closed_topic(state: &AttachmentState, namespaces: &HashSet<&Namespace>) -> bool {
     let info = state.info();
     if !namespaces.contains(info.auth.namespace()) {
         return false;
@@ -205,7 +209,7 @@ mod tests {
         let policy = AccessPolicy::parse(file, &|_, _| Err(String::new())).unwrap();
         let policy = policy.with_cluster(ClusterAccess {
             keys: Arc::new(NoKeys),
-            quotas: Vec::new(),
+            quotas: Default::default(),
             revision: 7,
             closed: false,
             overridden: 0,

@@ -10,14 +10,17 @@ mod access;
 mod search_term;
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use waxwing_base::types::{Namespace, SessionId};
 use waxwing_pubsub::mailbox::MailboxReport;
+use waxwing_runtime::supervise::blocking_if_large;
 
 use crate::diagnosis::incidents::{ClientName, EndedConnection, RefusedRequest, short};
 use crate::diagnosis::reports::Row;
 use crate::sessions::state::ClientInfo;
+use crate::sessions::table::Table;
 use crate::{Broker, BrokerError, BrokerInner, NamespaceWatch, RefusalCounts, Requester, View};
 use search_term::SearchTerm;
 pub use search_term::without_secret;
@@ -162,23 +165,25 @@ impl BrokerInner {
         term: &SearchTerm<'_>,
         view: &View,
     ) -> Vec<(SessionId, Arc<ClientInfo>)> {
+        let fits = |(id, info): &(SessionId, Arc<ClientInfo>)| {
+            let auth = &info.auth;
+            let names = [auth.subject(), auth.key_id()].map(Option::unwrap_or_default);
+            view.includes(auth.namespace()) && term.fits_any(names, Some(*id), &info.address)
+        };
         let table = self.table.lock();
-        let mut clients: Vec<(SessionId, Arc<ClientInfo>)> = if term.address.is_some() {
-            table.clients.iter().map(|(id, info)| (*id, info.clone())).collect()
+        let sessions = if term.address.is_some() {
+            table.clients.keys().copied().collect()
         } else {
             let mut sessions = table.users.sessions(view, &term.name);
             sessions.extend(table.clients_by_key.of(&term.name));
             sessions.extend(term.session);
-            sessions.sort_unstable();
-            sessions.dedup();
-            let client = |id: SessionId| Some((id, table.clients.get(&id)?.clone()));
-            sessions.into_iter().filter_map(client).collect()
+            sessions
         };
         drop(table);
-        clients.retain(|(id, info)| {
-            let auth = &info.auth;
-            let names = [auth.subject(), auth.key_id()].map(Option::unwrap_or_default);
-            view.includes(auth.namespace()) && term.fits_any(names, Some(*id), &info.address)
+        let mut clients = blocking_if_large(sessions.len(), || {
+            let sessions = Vec::from_iter(BTreeSet::from_iter(sessions));
+            let client = |table: &Table, id| Some((id, table.clients.get(&id)?.clone()));
+            Vec::from_iter(self.look_up(&sessions, client).into_iter().filter(fits))
         });
         clients.sort_by_key(|(_, info)| Reverse(info.since_ms));
         clients

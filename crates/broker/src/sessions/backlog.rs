@@ -14,8 +14,7 @@ impl Broker {
     /// function that ends the attachment and frees them.
     pub fn backlogs(&self) -> impl Iterator<Item = (usize, Duration, impl FnOnce() + use<>)> {
         let now = self.shared.clock.now();
-        let all: Vec<_> = self.shared.table.lock().attachments.values().cloned().collect();
-        all.into_iter().filter_map(move |state| {
+        self.shared.attachment_slices(|_| true).flatten().filter_map(move |state| {
             let (bytes, waited) = state.mailbox.backlog(now)?;
             let evict = move || {
                 state.end(DisconnectReason::MemoryShort);

@@ -20,6 +20,7 @@ mod tests;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_router::{SessionKnown, SessionMoved};
 
@@ -30,6 +31,9 @@ pub(crate) const OVERLAP: Duration = Duration::from_secs(10);
 
 /// How many times the node requests the epoch from its peers before it welcomes the client anyway.
 const ROUNDS_MAX: u8 = 4;
+
+/// Number of sessions that one tick ends. Each can end 1,000 presences in the same step.
+const ENDS_PER_TICK: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
@@ -75,6 +79,13 @@ impl Sessions {
     /// Whether a later `Input::Tick` has something to end.
     pub(crate) fn has_deadlines(&self) -> bool {
         self.lingering() > 0 || !self.overlaps.is_empty()
+    }
+
+    /// Whether a tick has left something to end.
+    pub(crate) fn has_due(&self, lingering_max: usize, now: Time) -> bool {
+        self.overlaps.first().is_some_and(|(until, _)| *until <= now)
+            || self.lingers.first_expired(now).is_some()
+            || self.lingering() > lingering_max
     }
 
     /// Sessions without a current attachment, and when they end.
@@ -283,7 +294,8 @@ impl Sessions {
     }
 
     fn tick(&mut self, lingering_max: usize, now: Time, out: &mut Vec<Output>) {
-        while let Some(&(until, session)) = self.overlaps.first()
+        while out.len() < SLICE
+            && let Some(&(until, session)) = self.overlaps.first()
             && until <= now
         {
             let Some(mut entry) = self.take(session) else {
@@ -295,10 +307,15 @@ impl Sessions {
             }
             self.put_if_here(session, entry, out);
         }
-        while let Some(session) = self.lingers.first_expired(now)
-            && self.end(session, CloseReason::SessionEnded, false, out).is_some()
-        {}
-        for session in self.lingers.excess(lingering_max) {
+        for _ in 0..ENDS_PER_TICK {
+            let Some(session) = self.lingers.first_expired(now) else { break };
+            self.end(session, CloseReason::SessionEnded, false, out);
+        }
+        if self.lingers.first_expired(now).is_some() {
+            return;
+        }
+        let staying = lingering_max.max(self.lingering().saturating_sub(ENDS_PER_TICK));
+        for session in self.lingers.excess(staying) {
             self.end(session, CloseReason::SessionEnded, false, out);
         }
     }
@@ -495,7 +512,8 @@ pub(crate) enum Input {
         session: SessionId,
     },
     /// Time has passed. If more than `lingering_max` sessions linger, some end: those of the
-    /// namespace that has the most, in the order in which they would end anyway.
+    /// namespace that has the most, in the order in which they would end anyway. Repeat it while
+    /// `Sessions::has_due`.
     Tick {
         lingering_max: usize,
     },

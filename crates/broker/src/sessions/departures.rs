@@ -15,8 +15,9 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::Time;
-use waxwing_runtime::supervise::Shutdown;
+use waxwing_runtime::supervise::{Shutdown, blocking_if_large};
 
 use crate::sessions::decisions::AttachmentId;
 use crate::sessions::endpoints::{self, Random};
@@ -141,9 +142,14 @@ impl Departures {
         Duration::from_millis(random.below(within.as_millis() as u64))
     }
 
+    pub(crate) fn has_due(&self, now: Time) -> bool {
+        self.due.first().is_some_and(|(at, _)| *at <= now)
+    }
+
     fn take_due(&mut self, now: Time) -> Vec<AttachmentId> {
         let mut due = Vec::new();
-        while let Some(&(at, id)) = self.due.first()
+        while due.len() < SLICE
+            && let Some(&(at, id)) = self.due.first()
             && at <= now
         {
             self.due.remove(&(at, id));
@@ -160,11 +166,10 @@ impl Departures {
         !self.are_ports_closed
     }
 
-    fn close_ports(&mut self, now: Time, random: &mut Random) {
+    /// Returns the attachments that have stayed so far.
+    fn close_ports(&mut self) -> HashMap<AttachmentId, Pace> {
         self.are_ports_closed = true;
-        for (id, pace) in std::mem::take(&mut self.staying) {
-            self.add(id, pace, now, random);
-        }
+        std::mem::take(&mut self.staying)
     }
 }
 
@@ -175,16 +180,20 @@ impl Broker {
         let shared = &self.shared;
         let (now, mut random) = (shared.clock.now(), Random::new());
         let mut table = shared.table.lock();
-        let Table { attachments, departures, .. } = &mut *table;
-        if departures.away.is_some() {
+        if table.departures.away.is_some() {
             return;
         }
-        departures.begin(away, now);
-        for (id, state) in &*attachments {
-            departures.add(*id, Pace::of(state.info().front()), now, &mut random);
-        }
+        table.departures.begin(away, now);
         table.note_deadlines();
+        // Later attachments add themselves.
+        let last = table.attachments.keys().next_back().copied();
         drop(table);
+        shared.each_attachment(|state| {
+            if Some(state.id) <= last {
+                let pace = Pace::of(state.info().front());
+                shared.table.lock().departures.add(state.id, pace, now, &mut random);
+            }
+        });
         shared.is_draining.store(true, Ordering::Release);
         shared.drain_signals.begun.cancel();
     }
@@ -195,7 +204,12 @@ impl Broker {
         let shared = &self.shared;
         shared.drain_signals.ports_closed.cancel();
         let (now, mut random) = (shared.clock.now(), Random::new());
-        shared.table.lock().departures.close_ports(now, &mut random);
+        let stayed = shared.table.lock().departures.close_ports();
+        blocking_if_large(stayed.len(), || {
+            for (id, pace) in stayed {
+                shared.table.lock().departures.add(id, pace, now, &mut random);
+            }
+        });
     }
 
     /// Completes when a browser without a session must leave. These leave spread over the same time
@@ -213,10 +227,7 @@ impl Broker {
 
     /// Ends all attachments for this reason. Those that defer their departure end later.
     pub fn disconnect_all(&self, reason: &str) {
-        let attachments: Vec<_> = self.shared.table.lock().attachments.values().cloned().collect();
-        for state in attachments {
-            self.shared.disconnect(&state, reason.to_owned());
-        }
+        self.shared.each_attachment(|state| self.shared.disconnect(&state, reason.to_owned()));
     }
 
     /// Number of attachments whose deferred departure is due.
@@ -239,8 +250,8 @@ impl Broker {
 }
 
 impl Table {
-    /// Returns the attachments that must leave now. An attachment without a welcome has to wait,
-    /// because the welcome comes before the GOAWAY.
+    /// Returns a slice of the attachments that must leave now. An attachment without a welcome has
+    /// to wait, because the welcome comes before the GOAWAY.
     pub(crate) fn take_departing(&mut self, now: Time) -> Vec<Arc<AttachmentState>> {
         let mut departing = Vec::new();
         for id in self.departures.take_due(now) {
@@ -326,7 +337,9 @@ mod tests {
         let id = AttachmentId(7);
         assert!(departures.stays(id, Pace::Fast));
         assert!(departures.take_due(NOW + SPREAD).is_empty());
-        departures.close_ports(NOW, &mut random);
+        for (id, pace) in departures.close_ports() {
+            departures.add(id, pace, NOW, &mut random);
+        }
         assert_eq!(departures.take_due(NOW + SPREAD), [id]);
         assert!(!departures.stays(id, Pace::Fast));
     }
@@ -339,7 +352,9 @@ mod tests {
             assert!(departures.stays(AttachmentId(id), Pace::of("web")));
         }
         let closed = NOW + Duration::from_secs(2);
-        departures.close_ports(closed, &mut random);
+        for (id, pace) in departures.close_ports() {
+            departures.add(id, pace, closed, &mut random);
+        }
         let leaving = leaving(&mut departures, closed, Duration::from_secs(18));
         assert_eq!(leaving.iter().sum::<usize>(), 1_000);
         assert!(leaving.iter().all(|count| (40..200).contains(count)), "{leaving:?}");

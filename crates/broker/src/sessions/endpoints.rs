@@ -63,7 +63,7 @@ pub(crate) fn others(members: &Members, random: &mut Random) -> Vec<String> {
 ///
 /// A failed node causes no update, because this node may be the one that is cut off. Its clients
 /// then need the other addresses.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Announcement {
     ready: Vec<String>,
     /// The digests of `ready`, and of those with the nodes that are down.

@@ -5,12 +5,14 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use parking_lot::MutexGuard;
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::Time;
 use waxwing_config::Limits;
 use waxwing_pubsub::mailbox::Closed;
-use waxwing_runtime::supervise::{Clock, LazyTicks, Shutdown, Tick};
+use waxwing_runtime::supervise::{Clock, LazyTicks, Shutdown, Tick, YieldBudget};
 
-use crate::sessions::decisions::Input;
+use crate::sessions::decisions::{AttachmentId, Input};
 use crate::sessions::endpoints::{Announcement, Random};
 use crate::sessions::state::{AttachmentState, KeepAlive};
 use crate::{BrokerInner, DisconnectReason, apply_effects};
@@ -28,7 +30,7 @@ pub(crate) async fn run(shared: Weak<BrokerInner>, clock: Clock, shutdown: Shutd
     let mut ticks = LazyTicks::new(clock, TICK);
     let new_deadline = shared.upgrade().map(|shared| shared.table.lock().new_deadline.clone());
     let (new_deadline, mut has_deadlines) = (new_deadline.unwrap_or_default(), false);
-    let mut rounds = 0_u32..;
+    let mut rounds = Rounds::default();
     loop {
         let tick = tokio::select! {
             () = shutdown.cancelled() => return,
@@ -39,18 +41,29 @@ pub(crate) async fn run(shared: Weak<BrokerInner>, clock: Clock, shutdown: Shutd
             shutdown.cancelled().await;
             return;
         };
-        has_deadlines = shared.tick(if tick == Tick::Round { rounds.next() } else { None });
+        let mut budget = YieldBudget::new(clock);
+        while budget.next(async { shared.end_due() }).await {}
+        if tick == Tick::Round {
+            shared.run_round(&mut rounds, &mut budget).await;
+        }
+        has_deadlines = shared.table.lock().has_deadlines();
     }
 }
 
+/// What the rounds so far have done.
+#[derive(Default)]
+struct Rounds {
+    count: u64,
+    /// All clients have received these addresses.
+    announced: Option<Announcement>,
+}
+
 impl BrokerInner {
-    /// `round` is the number of the round that begins with this tick. Only a round visits every
-    /// attachment. Returns whether the table has later deadlines.
-    fn tick(&self, round: Option<u32>) -> bool {
-        let limits = self.limits.get();
-        let now = self.clock.now();
+    /// Handles a slice of the deadlines that have passed. Returns whether there are more.
+    fn end_due(&self) -> bool {
+        let (lingering_max, now) = (self.limits.get().sessions, self.clock.now());
         let mut table = self.table.lock();
-        let outputs = table.handle(Input::Tick { lingering_max: limits.sessions }, now);
+        let outputs = table.handle(Input::Tick { lingering_max }, now);
         let effects = table.effects(&outputs);
         self.notify_replicator(&outputs);
         for session in table.http_writers.take_expired(now) {
@@ -58,14 +71,9 @@ impl BrokerInner {
         }
         let departing = table.take_departing(now);
         let expired = table.take_expired(now);
-        let attachments: Vec<_> = if round.is_some() {
-            table.attachments.values().cloned().collect()
-        } else {
-            Vec::new()
-        };
         let away = table.departures.away.clone();
-        let has_deadlines = table.has_deadlines();
-        drop(table);
+        let has_more = table.has_due(lingering_max, now);
+        MutexGuard::unlock_fair(table);
 
         apply_effects(effects);
         for state in expired {
@@ -77,31 +85,43 @@ impl BrokerInner {
                 self.send_away(&state, &away, &mut random);
             }
         }
-        if let Some(round) = round {
-            for (session, epoch) in self.replicator.take_displaced() {
-                self.end_displaced(session, epoch);
-            }
-            // Each client is checked twice per interval, and a share of them in each round.
-            let shares = (keep_alive_interval(&limits).as_secs() / 2).max(1);
-            let share = u64::from(round) % shares;
-            if !attachments.is_empty()
-                && let Some(announcement) = Announcement::of(&self.membership.members())
-            {
-                attachments.iter().for_each(|state| announcement.send(state));
-            }
-            // The router closes the mailbox of a stalled client. The client's writer is blocked and
-            // does not notice.
-            for state in attachments {
+        has_more
+    }
+
+    /// The work of each second. It visits all clients only if the addresses of the nodes change.
+    async fn run_round(&self, rounds: &mut Rounds, budget: &mut YieldBudget) {
+        let limits = self.limits.get();
+        for (session, epoch) in self.replicator.take_displaced() {
+            budget.next(async { self.end_displaced(session, epoch) }).await;
+        }
+        // The router closes the mailbox of a stalled client. The client's writer is blocked and
+        // does not notice.
+        for session in self.router.take_closed() {
+            for state in budget.next(async { self.attachments_of(session) }).await {
                 match state.mailbox.closed() {
-                    None if state.id.0 % shares == share => self.keep_alive(&state),
                     None => {}
                     Some(Closed::Overflow) => state.end(DisconnectReason::OutputLimit),
                     Some(_) => state.end(DisconnectReason::Stalled(limits.mailbox_stall)),
                 }
             }
-            self.topics.store(self.router.report().topics, Ordering::Relaxed);
         }
-        has_deadlines
+        // Each client is checked twice per interval, and a share of them in each round.
+        let shares = (keep_alive_interval(&limits).as_secs() / 2).max(1);
+        let share = rounds.count % shares;
+        let is_due = move |id: AttachmentId| id.0 % shares == share;
+        let announcement = Announcement::of(&self.membership.members());
+        let has_news = announcement.is_some() && announcement != rounds.announced;
+        let mut slices = self.attachment_slices(move |id| has_news || is_due(id));
+        while let Some(slice) = budget.next(async { slices.next() }).await {
+            for state in slice {
+                announcement.iter().for_each(|it| it.send(&state));
+                if is_due(state.id) {
+                    self.keep_alive(&state);
+                }
+            }
+        }
+        *rounds = Rounds { count: rounds.count + 1, announced: announcement };
+        self.topics.store(self.router.recent_report().topics, Ordering::Relaxed);
     }
 
     /// Sends a keep-alive to a client that has received nothing since the last call.
@@ -128,6 +148,13 @@ impl crate::Table {
             || !self.expiries.is_empty()
     }
 
+    fn has_due(&self, lingering_max: usize, now: Time) -> bool {
+        self.sessions.has_due(lingering_max, now)
+            || self.http_writers.has_due(now)
+            || self.departures.has_due(now)
+            || self.expiries.first().is_some_and(|(at, _)| *at <= now)
+    }
+
     /// Call this after a change that can add a deadline. Otherwise the reaper finds the deadline
     /// only in its next round.
     pub(crate) fn note_deadlines(&self) {
@@ -136,10 +163,11 @@ impl crate::Table {
         }
     }
 
-    /// Returns the attachments whose key has expired.
+    /// Returns a slice of the attachments whose key has expired.
     fn take_expired(&mut self, now: Time) -> Vec<Arc<AttachmentState>> {
         let mut expired = Vec::new();
-        while let Some(&(at, id)) = self.expiries.first()
+        while expired.len() < SLICE
+            && let Some(&(at, id)) = self.expiries.first()
             && at <= now
         {
             self.expiries.remove(&(at, id));

@@ -2,14 +2,18 @@
 //! module carries out its decisions.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::{Arc, Weak};
 
+use parking_lot::MutexGuard;
 use tokio::sync::Notify;
 use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_router::{
     AnnouncedSession, PageProbe, PageState, SessionDirectory, SessionKnown, SessionMoved,
 };
+use waxwing_runtime::supervise::blocking_if_large;
 
 use crate::auth::http_writers::HttpWriters;
 use crate::auth::revocation::ByKey;
@@ -25,7 +29,8 @@ use crate::{AuthContext, BrokerError, BrokerInner, DisconnectReason};
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     pub(crate) sessions: Sessions,
-    pub(crate) attachments: HashMap<AttachmentId, Arc<AttachmentState>>,
+    /// Ordered, so that a pass can release the lock and continue later.
+    pub(crate) attachments: BTreeMap<AttachmentId, Arc<AttachmentState>>,
     pub(crate) attachments_by_key: ByKey<AttachmentId>,
     /// The attachments of pages that have brought their own secret.
     pub(crate) pages: HashMap<AttachmentId, Page>,
@@ -61,6 +66,50 @@ pub(crate) enum AttachmentEffect {
 }
 
 impl BrokerInner {
+    /// The selected attachments in slices. The table is locked only while a slice is read.
+    pub(crate) fn attachment_slices(
+        &self,
+        is_selected: impl Fn(AttachmentId) -> bool,
+    ) -> impl Iterator<Item = Vec<Arc<AttachmentState>>> {
+        let mut after = AttachmentId(0);
+        std::iter::from_fn(move || {
+            let (table, mut slice, before) = (self.table.lock(), Vec::new(), after);
+            for (id, state) in table.attachments.range((Excluded(after), Unbounded)).take(SLICE) {
+                slice.extend(is_selected(*id).then(|| state.clone()));
+                after = *id;
+            }
+            (after != before).then_some(slice)
+        })
+    }
+
+    /// Visits all attachments without the table's lock. Other tasks continue on another thread.
+    pub(crate) fn each_attachment(&self, visit: impl FnMut(Arc<AttachmentState>)) {
+        let len = self.table.lock().attachments.len();
+        blocking_if_large(len, || self.attachment_slices(|_| true).flatten().for_each(visit));
+    }
+
+    /// Looks the ids up in the table, with one lock for each slice.
+    pub(crate) fn look_up<I: Copy, T>(
+        &self,
+        ids: &[I],
+        find: impl Fn(&Table, I) -> Option<T>,
+    ) -> Vec<T> {
+        let mut found = Vec::with_capacity(ids.len());
+        for slice in ids.chunks(SLICE) {
+            let table = self.table.lock();
+            found.extend(slice.iter().filter_map(|id| find(&table, *id)));
+            MutexGuard::unlock_fair(table);
+        }
+        found
+    }
+
+    /// The attachments of a session that the table has not closed.
+    pub(crate) fn attachments_of(&self, session: SessionId) -> Vec<Arc<AttachmentState>> {
+        let table = self.table.lock();
+        let ids = table.sessions.view(session).into_iter().flat_map(|it| [it.attachment, it.older]);
+        ids.filter_map(|id| table.attachments.get(&id?).cloned()).collect()
+    }
+
     /// Applies an input to the session table and returns the outputs. Outputs that need no waiting
     /// are carried out already.
     pub(crate) fn decide(&self, input: Input) -> Vec<Output> {

@@ -116,7 +116,7 @@ impl ControlState {
             let old = old.map(|old| &*old.value);
             context.touched.users.extend(self.index.refusals.replace(name, field, old, value));
         } else {
-            context.touched.access.insert(AccessChange::Namespaces);
+            context.touched.access.insert(AccessChange::Namespace(name.into()));
         }
         if let Some(value) = value {
             let value = Field { revision: self.revision, value: value.into() };

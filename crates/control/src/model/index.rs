@@ -15,6 +15,8 @@ pub(super) struct Index {
     pub(super) leases_of: BTreeMap<SessionId, BTreeSet<LeaseKey>>,
     /// Keys and leases per namespace. A namespace without either has no entry.
     pub(super) contents: BTreeMap<Box<str>, Contents>,
+    /// The namespaces with a `*` in their names.
+    pub(super) templates: BTreeSet<Box<str>>,
     pub(super) bytes: u64,
     pub(super) refusals: Refusals,
 }
@@ -56,7 +58,7 @@ impl Index {
     /// Builds the index of a complete state.
     pub(super) fn of(state: &ControlState) -> Self {
         let mut index = Self::default();
-        index.bytes += state.namespaces.keys().map(|name| size_of_namespace(name)).sum::<u64>();
+        state.namespaces.keys().for_each(|name| index.add_namespace(name));
         let fields = state.fields.iter().flatten();
         index.bytes += fields.map(|(name, fields)| size_of_fields(name, fields)).sum::<u64>();
         for (name, fields) in state.fields.iter().flatten() {
@@ -75,6 +77,16 @@ impl Index {
 
     pub(super) fn contents(&self, namespace: &str) -> Contents {
         self.contents.get(namespace).copied().unwrap_or_default()
+    }
+
+    pub(super) fn add_namespace(&mut self, name: &str) {
+        self.bytes += size_of_namespace(name);
+        self.templates.extend(name.contains('*').then(|| name.into()));
+    }
+
+    pub(super) fn remove_namespace(&mut self, name: &str) {
+        self.bytes -= size_of_namespace(name);
+        self.templates.remove(name);
     }
 
     pub(super) fn add_key(&mut self, id: &str, key: &KeyEntry) {

@@ -22,13 +22,10 @@ impl ControlState {
         if let Some(own) = self.namespaces.get(name) {
             return Some(&own.quota);
         }
-        let is_match = |template: &str| {
-            template.contains('*') && matches(template.as_bytes(), name.as_bytes())
-        };
-        let templates = self.namespaces.iter().filter(|(template, _)| is_match(template));
-        let best = templates
-            .min_by_key(|(template, _)| (usize::MAX - template.len(), template.to_owned()));
-        best.map(|(_, entry)| &entry.quota)
+        let templates = self.index.templates.iter();
+        let matching = templates.filter(|template| matches(template.as_bytes(), name.as_bytes()));
+        let best = matching.min_by_key(|template| usize::MAX - template.len())?;
+        self.namespaces.get(best).map(|entry| &entry.quota)
     }
 
     pub(super) fn create_namespace(
@@ -46,7 +43,7 @@ impl ControlState {
             return Err(Refusal::TooMany { bound: Bound::Namespaces, max });
         }
         self.check_size(size_of_namespace(name), 0)?;
-        self.index.bytes += size_of_namespace(name);
+        self.index.add_namespace(name);
         self.revision += 1;
         let entry = NamespaceEntry { quota: quota.clone(), revision: self.revision };
         self.namespaces.insert(name.into(), entry);
@@ -68,7 +65,7 @@ impl ControlState {
         }
         self.revision += 1;
         *entry = NamespaceEntry { quota: quota.clone(), revision: self.revision };
-        context.touched.access.insert(AccessChange::Namespaces);
+        context.touched.access.insert(AccessChange::Namespace(name.into()));
         Ok(self.record_change(context, format!("changed the namespace {name}")))
     }
 
@@ -88,7 +85,7 @@ impl ControlState {
         }
         self.revision += 1;
         self.namespaces.remove(name);
-        self.index.bytes -= size_of_namespace(name);
+        self.index.remove_namespace(name);
         if let Some(fields) = self.fields.as_mut().and_then(|fields| fields.remove(name)) {
             self.index.bytes -= size_of_fields(name, &fields);
             for (number, field) in fields {
@@ -126,6 +123,6 @@ impl ControlState {
 /// Notes that an entry was created or deleted. No client ever sees `LISTS_TEMPLATE`.
 fn note_entry(name: &str, context: &mut ApplyContext<'_>) {
     if name != LISTS_TEMPLATE {
-        context.touched.access.insert(AccessChange::Namespaces);
+        context.touched.access.insert(AccessChange::Namespace(name.into()));
     }
 }

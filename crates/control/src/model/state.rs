@@ -72,8 +72,10 @@ pub struct Touched {
 pub enum AccessChange {
     /// The key with this id was revoked, or deleted with its namespace.
     KeyRevoked(Box<str>),
-    /// A namespace or its topic rules were created, changed or deleted.
-    Namespaces,
+    /// This namespace or template was created, changed or deleted, or its topic rules were.
+    Namespace(Box<str>),
+    /// Any token may have become invalid.
+    Tokens,
 }
 
 /// What the methods for a command need besides its arguments.
@@ -150,6 +152,11 @@ impl ControlState {
 
     pub fn key_count(&self) -> usize {
         self.keys.len()
+    }
+
+    /// Number of namespaces, keys and leases.
+    pub fn record_count(&self) -> usize {
+        self.namespaces.len() + self.keys.len() + self.leases.len()
     }
 
     pub fn lease_count(&self) -> usize {

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use waxwing_base::types::Time;
 use waxwing_membership::{Member, MemberState};
 use waxwing_rights::Quota;
-use waxwing_rights::cluster::{ClusterAccess, ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
+use waxwing_rights::cluster::{ClusterKey, ClusterKeys, ClusterQuotas, KeyVersion};
 use waxwing_rights::key::KeyHash;
+use waxwing_runtime::supervise::blocking_if_large;
 
 use super::super::model::records::{KeyEntry, NamespaceEntry};
 use super::super::model::{AccessChange, ControlState, LeaseKey};
@@ -71,15 +72,23 @@ impl ControlHandle {
         self.shared.reader().access_since(cursor)
     }
 
-    /// What the authenticator needs of the state. See `ClusterAccess` for the arguments.
-    pub fn access(&self, closed: bool, overridden: usize) -> ClusterAccess {
-        self.read(|state| ClusterAccess {
-            keys: Arc::new(self.clone()),
-            quotas: quotas(state),
-            revision: state.revision(),
-            closed,
-            overridden,
-        })
+    /// Updates the quotas after these changes, which come from `access_since`.
+    pub fn update_quotas(
+        &self,
+        quotas: &mut ClusterQuotas,
+        changes: Option<&BTreeSet<AccessChange>>,
+    ) {
+        let Some(changes) = changes else {
+            // With a copy of the state, new entries can be applied meanwhile.
+            let state = self.shared.reader().state();
+            *quotas = blocking_if_large(state.namespace_count(), || all_quotas(&state));
+            return;
+        };
+        for change in changes {
+            if let AccessChange::Namespace(name) = change {
+                quotas.set(name, ClusterKeys::quota(self, name));
+            }
+        }
     }
 
     /// Whether this node has a copy of the state: it has applied all changes from before the group
@@ -185,8 +194,8 @@ impl ClusterKeys for ControlHandle {
     }
 }
 
-fn quotas(state: &ControlState) -> ClusterQuotas {
-    state.namespaces().map(|(name, entry)| (name.into(), quota(state, name, entry))).collect()
+fn all_quotas(state: &ControlState) -> ClusterQuotas {
+    state.namespaces().map(|(name, entry)| (name, quota(state, name, entry))).collect()
 }
 
 fn quota(state: &ControlState, name: &str, entry: &NamespaceEntry) -> Arc<Quota> {

@@ -153,7 +153,7 @@ impl HistoryService {
         // The member may have everything already.
         let (mut cursor, mut deletions) = (Cursor::at(u64::MAX), None);
         cursor.has_all = true;
-        if let Some(part) = self.next_part(copy, &mut cursor, &mut deletions)
+        if let Some(part) = self.next_part(copy, &mut cursor, &mut deletions).await
             && self.send_part(&member.name, start, node, part, offer).await.is_ok()
         {
             return Ok(true);
@@ -167,7 +167,7 @@ impl HistoryService {
             _ => return Err(wrong_reply()),
         };
         // Without a part, this node no longer has the copy, or the start has returned.
-        while let Some(part) = self.next_part(copy, &mut cursor, &mut deletions) {
+        while let Some(part) = self.next_part(copy, &mut cursor, &mut deletions).await {
             let is_last = part.generation.is_some();
             cursor.upto = self.send_part(&member.name, start, node, part, offer).await?;
             if is_last {
@@ -179,13 +179,22 @@ impl HistoryService {
 
     /// The last part has no items. This node sends it only if nothing was deleted here since the
     /// first one. The other copy then counts, too.
-    fn next_part(
+    async fn next_part(
         &self,
         copy: &HeldCopy,
         cursor: &mut Cursor,
         deletions: &mut Option<u64>,
     ) -> Option<Part> {
-        let copies = self.registry.history().copies.lock();
+        let lock = || self.registry.history().copies.lock();
+        let copies = loop {
+            // The log has deleted messages until its passes are finished.
+            if let Some(all) =
+                Some(lock()).filter(|all| !all.log(copy.start).is_some_and(|it| it.0.has_passes()))
+            {
+                break all;
+            }
+            self.finish_passes().await;
+        };
         let (log, count) = copies.log(copy.start)?;
         if *deletions.get_or_insert(count) != count {
             *deletions = Some(count);

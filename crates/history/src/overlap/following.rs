@@ -77,7 +77,6 @@ impl HistoryService {
         // What an older instance has published before this node knew it is history.
         let is_new =
             start > history.start() || history.progress.lock().starts().any(|it| it == start);
-        let new = if is_new { items.items.clone() } else { Vec::new() };
         history.progress.lock().follow(
             start,
             if is_new { 0 } else { upto },
@@ -86,10 +85,18 @@ impl HistoryService {
         );
         let generation = header.generation.max(self.listed_generation(start));
         self.adopt(Log::new(start), [&OTHER_INSTANCE.into(), &header.node], generation, now);
-        self.extend_followed(start, items);
+        let mut new = Vec::new();
+        for (index, slice) in items.into_slices().enumerate() {
+            if index > 0 {
+                tokio::task::yield_now().await;
+            }
+            new.extend(slice.items.iter().filter(|_| is_new).cloned());
+            self.extend_followed(start, slice);
+        }
         self.registry.keys().set_durability(start, Durability { copied: upto, stored: Some(upto) });
         for item in new {
             self.deliver_followed(start, item).await;
+            tokio::task::coop::consume_budget().await;
         }
         history.progress.lock().follow(start, upto, header.coverage, now);
         state.lock().logs.entry(start).and_modify(|read| *read = upto);

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::task::coop::consume_budget;
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 use waxwing_base::history_rules::{Coverage, Keep};
 use waxwing_base::types::{NodeName, Time};
@@ -90,7 +91,7 @@ impl HistoryService {
             self.until_peers(|notes| notes.has_own_logs).await;
             self.restore_logs(store, &copies).await?;
             let rules = storing.rules.lock().0.clone();
-            self.expire_logs(rules.ages().map_or(Keep::MAX.age, |(_, longest)| longest)).await;
+            self.expire_logs(rules.longest_age().unwrap_or(Keep::MAX.age)).await;
             self.registry.history().progress.lock().set_ages(rules, self.clock.now());
         }
         let listed = storing.notes.lock().roster().take_needed();
@@ -252,7 +253,12 @@ impl HistoryService {
         let (mut log, upto, at) = (Log::new(start), items.upto, Moment::of(self.clock));
         log.set_limits(self.log_limits());
         let rules = storing.rules.lock().0.clone();
-        log.restore(items, &rules);
+        for (index, slice) in items.into_slices().enumerate() {
+            if index > 0 {
+                yield_now().await;
+            }
+            log.restore(slice, &rules);
+        }
         // The header of a running start's copy has the time of the last write.
         let listed = storing.notes.lock().roster().get(start).map(|it| it.ended_ms);
         let ended_ms = listed.filter(|_| header.is_incomplete).unwrap_or(header.ended_ms);
@@ -266,6 +272,9 @@ impl HistoryService {
         let has_lag = store.is_shared() || header.is_incomplete;
         if let Some((holder, _)) = held {
             storing.notes.lock().apply(&mut log, has_lag);
+            while log.continue_passes() {
+                yield_now().await;
+            }
             self.send_tail(holder, &log, after, generation).await?;
         } else {
             let notes = storing.notes.lock();

@@ -2,6 +2,8 @@
 //!
 //! Invariant: many changes need several writes, and a kill between them loses no stored message.
 //! So new items come before their header, and removals come after it.
+//!
+//! A large copy is written in parts, and this node's own log gets its turn in between.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::pin::pin;
@@ -9,7 +11,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use parking_lot::MutexGuard;
 use tokio::task::coop::consume_budget;
+use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_pubsub::history::copies::HeldCopy;
@@ -27,6 +31,8 @@ use crate::upkeep::UPKEEP_INTERVAL;
 
 /// Size of one write.
 const WRITE_BYTES: usize = 4 << 20;
+/// Number of new rows after which a copy continues in the next write.
+const PART_ROWS: usize = 10_000;
 /// A log that a peer has in memory stays on this disk for so long, or until a deletion.
 const UNRESTORED_TIME: Duration = Duration::from_secs(30);
 /// Another instance has so many ticks to read a row before the row is evicted.
@@ -89,7 +95,9 @@ impl HistoryService {
                 writer.write_all(unread, is_due).await;
             } else if storing.is_used() {
                 // Many small writes delay a publish less than one large write at each tick.
-                writer.add_copies(|copy| !copy.is_closed).await;
+                if writer.add_copies(|copy| !copy.is_closed).await.is_none() {
+                    storing.wake();
+                }
                 writer.write_own_log(unread).await;
             }
             if is_flush {
@@ -103,11 +111,19 @@ impl Writer<'_> {
     async fn write_own_log(&mut self, unread: u64) {
         let service = self.service;
         let (history, storing) = (service.registry.history(), &service.storing);
-        let (changes, upto) = {
-            let mut log = history.own.lock();
-            // With the log's lock, no message has newer rules than these.
-            let (rules, topics) = storing.rules.lock().clone();
-            (log.take_changes(&rules, &topics, unread), log.upto())
+        let mut changes = LogChanges::default();
+        let (has_rows, upto) = loop {
+            {
+                let mut log = history.own.lock();
+                // With the log's lock, no message has newer rules than these.
+                let (rules, topics) = storing.rules.lock().clone();
+                let has_rows = log.take_changes(&rules, &topics, unread, &mut changes);
+                if !has_rows || changes.is_complete {
+                    break (has_rows, log.upto());
+                }
+                MutexGuard::unlock_fair(log);
+            }
+            yield_now().await;
         };
         let written = *storing.written.lock();
         if injected_bugs::is(InjectedBug::StoredBeforeSync) {
@@ -120,7 +136,7 @@ impl Writer<'_> {
         let least = if is_alone { proposed } else { written.generation };
         let generation = service.listed_generation(history.start()).max(least);
         let alone = if is_alone { upto } else { storing.written.lock().alone };
-        if let Some(changes) = changes {
+        if has_rows {
             // While the node is alone, the header stays the same.
             let alone = Some(if is_alone { u64::MAX } else { alone });
             let header = Header { alone, ..Header::of(&changes, &service.node, generation) };
@@ -164,8 +180,15 @@ impl Writer<'_> {
             // Only a write shows that the store is fast again.
             self.changes.rows.push((Section::OnceKeys.all().start, None));
         }
-        self.write_own_log(if has_deleted { u64::MAX } else { unread }).await;
-        let copies = self.add_copies(|_| true).await;
+        let unread = if has_deleted { u64::MAX } else { unread };
+        let copies = loop {
+            let has_passes = service.registry.history().continue_passes();
+            self.write_own_log(unread).await;
+            if !has_passes && let Some(copies) = self.add_copies(|_| true).await {
+                break copies;
+            }
+            yield_now().await;
+        };
         self.clear_dropped(clears_unrestored || has_deleted);
         self.changes.cleared.extend(notes.cleared);
         self.changes.rows.extend(notes.rows);
@@ -189,9 +212,13 @@ impl Writer<'_> {
         others.map(listed).collect()
     }
 
-    /// Adds the changes of some copies, and returns the last number of each one.
-    async fn add_copies(&mut self, is_selected: fn(&HeldCopy) -> bool) -> BTreeMap<Start, u64> {
-        let (service, mut added) = (self.service, BTreeMap::new());
+    /// Adds the changes of some copies, and returns the last number of each one. Returns `None` if
+    /// a copy has further changes.
+    async fn add_copies(
+        &mut self,
+        is_selected: fn(&HeldCopy) -> bool,
+    ) -> Option<BTreeMap<Start, u64>> {
+        let (service, mut added, mut has_all) = (self.service, BTreeMap::new(), true);
         let copies = &service.registry.history().copies;
         let held: Vec<HeldCopy> = copies.lock().held().filter(is_selected).collect();
         // A peer that took this node for dead can have sent it a copy of its own log.
@@ -202,9 +229,8 @@ impl Writer<'_> {
                 copies.lock().leave_store(copy.start);
                 continue;
             };
-            let (rules, topics) = service.storing.rules.lock().clone();
-            let take = |log: &mut Log| log.take_changes(&rules, &topics, u64::MAX);
-            let Some(changes) = copies.lock().log_mut(copy.start).and_then(take) else { continue };
+            let Some(changes) = self.changes_of_copy(copy.start).await else { continue };
+            has_all &= changes.is_complete;
             let at = Moment::of(service.clock);
             let (node, ended_at) = {
                 let copies = copies.lock();
@@ -217,7 +243,24 @@ impl Writer<'_> {
             added.insert(copy.start, changes.upto);
             self.add_log(copy.start, header, changes).await;
         }
-        added
+        has_all.then_some(added)
+    }
+
+    /// All changes of a copy, or a part of its new items. `None` if it has no rows, and needs none.
+    async fn changes_of_copy(&self, start: Start) -> Option<LogChanges> {
+        let (copies, mut changes) =
+            (&self.service.registry.history().copies, LogChanges::default());
+        loop {
+            let (rules, topics) = self.service.storing.rules.lock().clone();
+            let take = |log: &mut Log| log.take_changes(&rules, &topics, u64::MAX, &mut changes);
+            copies.lock().log_mut(start).is_some_and(take).then_some(())?;
+            // A database has rows of the start's node, and only all items show which of them stay.
+            let may_split = !changes.has_earlier && !self.store.is_shared();
+            if changes.is_complete || may_split && changes.rows.len() >= PART_ROWS {
+                return Some(changes);
+            }
+            yield_now().await;
+        }
     }
 
     /// Removes the logs that this node no longer has. In a shared store, another node may have them
@@ -249,12 +292,13 @@ impl Writer<'_> {
     }
 
     async fn add_log(&mut self, start: Start, header: Header, changes: LogChanges) {
-        let LogChanges { is_new, items, mut removed, keys, upto, .. } = changes;
+        let LogChanges { is_new, mut rows, is_complete, keys, upto, .. } = changes;
         let at = Moment::of(self.service.clock);
         let headers = &self.service.storing.headers;
         let former = headers.lock().get(&start).cloned().flatten().filter(|_| !is_new);
-        let has_same_end =
-            |it: &&Header| !it.is_incomplete || header.is_incomplete && items.is_empty();
+        let has_same_end = |it: &&Header| {
+            !it.is_incomplete || header.is_incomplete && rows.values().all(Option::is_none)
+        };
         let ended_ms = former.as_ref().filter(has_same_end).and_then(|it| it.ended_ms);
         let ended_ms = ended_ms.or(header.ended_ms);
         let header = Header { ended_ms, ..header };
@@ -265,27 +309,33 @@ impl Writer<'_> {
             let coverage = header.coverage.clone().limited_to(&Arc::default());
             let empty = Header { coverage, generation: 0, ..header.clone() };
             self.add(header_key.clone(), Some(codec::header(&empty))).await;
+            if !is_complete {
+                headers.lock().insert(start, Some(empty));
+            }
         }
         if is_new && self.store.is_shared() && ended_ms.is_some() {
             // The node of the start has left rows that were deleted or evicted since its end.
             let [first, end] =
                 [0, upto + 1].map(|number| codec::key(Section::Items, start, number));
-            let rows = loop {
+            let stored = loop {
                 match self.store.read(first.clone()..end.clone()).await {
-                    Ok(rows) => break rows,
+                    Ok(stored) => break stored,
                     Err(_) => sleep(ERROR_PAUSE).await,
                 }
             };
-            let numbers = rows.iter().flat_map(|(key, _)| codec::parse_row_key(key)).map(|it| it.1);
-            removed.extend(
-                numbers.filter(|it| items.binary_search_by_key(it, |item| item.last).is_err()),
-            );
+            for (_, number) in stored.into_iter().flat_map(|(key, _)| codec::parse_row_key(&key)) {
+                rows.entry(number).or_insert(None);
+                consume_budget().await;
+            }
         }
-        for item in items {
-            self.add(codec::key(Section::Items, start, item.last), Some(codec::item(&item, at)))
-                .await;
+        let mut removed = Vec::new();
+        for (number, item) in rows {
+            match item.map(|item| codec::item(&item, at)) {
+                None => removed.push(number),
+                row => self.add(codec::key(Section::Items, start, number), row).await,
+            }
         }
-        if former.as_ref() != Some(&header) {
+        if is_complete && former.as_ref() != Some(&header) {
             self.changes.rows.retain(|(key, _)| *key != header_key);
             self.add(header_key, Some(codec::header(&header))).await;
             headers.lock().insert(start, Some(header));

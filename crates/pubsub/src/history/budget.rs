@@ -11,15 +11,18 @@
 //!
 //! The count and size of a rule apply to all starts of a node together.
 
+mod sums;
 #[cfg(test)]
 mod tests;
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, Topic};
 
+pub(super) use self::sums::NamespaceSums;
 use super::log::{Rank, Size, TRACE_MEMORY};
 use super::{Copies, Log, LogLimits, Start};
 
@@ -48,21 +51,24 @@ impl Budget<'_> {
     /// Evicts a limited number of messages. Returns whether more have to follow.
     pub fn trim(&mut self) -> bool {
         let (limits, spare) = (self.own.limits(), Vec::from_iter(self.copies.spare()));
-        let mut logs = self.logs();
-        if apply_rules(&mut logs) {
+        if apply_rules(&mut self.logs()) || self.update_sums() {
             return true;
         }
-        let mut crowded = crowded(&logs, limits);
+        let mut crowded =
+            Vec::from_iter(self.copies.sums.above(limits.namespace_bytes).take(STEPS_MAX));
+        let has_crowded = !crowded.is_empty();
+        crowded.reverse();
+        let mut logs = self.logs();
         for _ in 0..STEPS_MAX {
             if forget_trace(&mut logs, limits) {
                 continue;
             }
             let is_full = !limits.has_room(usage(&logs));
-            let bytes = |name: &Namespace| logs.iter().map(|it| it.log.bytes_of(name)).sum::<u64>();
-            while crowded.pop_if(|name| bytes(name) <= limits.namespace_bytes).is_some() {}
+            while crowded.pop_if(|name| bytes_of(&logs, name) <= limits.namespace_bytes).is_some() {
+            }
             let namespace = crowded.last();
             if namespace.is_none() && !is_full {
-                return false;
+                return has_crowded;
             }
             let Some((rank, index, topic)) = victim(&logs, namespace) else { return false };
             let frees_room = |start: &&Start| {
@@ -81,16 +87,30 @@ impl Budget<'_> {
     /// Whether the copy fits. Spare copies make room for one that is not spare.
     pub fn has_room(&mut self, offer: Offer) -> bool {
         let spare: Vec<_> = self.copies.spare().filter(|_| !offer.is_spare).collect();
-        let (limits, mut logs) = (self.own.limits(), self.logs());
+        self.update_sums();
+        let limits = self.own.limits();
+        let Some(room) = limits.namespace_bytes.checked_sub(offer.namespace_bytes) else {
+            return false;
+        };
+        let large = Vec::from_iter(self.copies.sums.above(room).take(SLICE));
+        let mut logs = self.logs();
         logs.retain(|it| !spare.contains(&it.log.start()));
-        let fullest = namespace_sums(&logs).into_values().max().unwrap_or_default();
         limits.has_room(usage(&logs) + offer.size)
-            && fullest.saturating_add(offer.namespace_bytes) <= limits.namespace_bytes
+            && large.iter().all(|name| bytes_of(&logs, name) <= room)
     }
 
     /// The bytes of the namespace that has the most.
     pub fn fullest_namespace(&mut self) -> u64 {
-        namespace_sums(&self.logs()).into_values().max().unwrap_or_default()
+        self.update_sums();
+        self.copies.sums.largest()
+    }
+
+    /// Returns whether further sums are outdated.
+    fn update_sums(&mut self) -> bool {
+        let mut sums = std::mem::take(&mut self.copies.sums);
+        let more = sums.update(&mut self.logs());
+        self.copies.sums = sums;
+        more
     }
 
     fn logs(&mut self) -> Vec<HeldLog<'_>> {
@@ -138,19 +158,8 @@ fn usage(logs: &[HeldLog<'_>]) -> Usage {
     logs.iter().fold(Usage::default(), |sum, it| sum + it.log.usage())
 }
 
-fn namespace_sums<'a>(logs: &'a [HeldLog<'_>]) -> BTreeMap<&'a Namespace, u64> {
-    let mut sums = BTreeMap::new();
-    for (name, bytes) in logs.iter().flat_map(|it| it.log.namespaces()) {
-        *sums.entry(name).or_default() += bytes;
-    }
-    sums
-}
-
-/// The namespaces above their limit.
-fn crowded(logs: &[HeldLog<'_>], limits: LogLimits) -> Vec<Namespace> {
-    let sums = (usage(logs).bytes > limits.namespace_bytes).then(|| namespace_sums(logs));
-    let crowded = sums.into_iter().flatten().filter(|(_, bytes)| *bytes > limits.namespace_bytes);
-    crowded.map(|(name, _)| name.clone()).collect()
+fn bytes_of(logs: &[HeldLog<'_>], namespace: &Namespace) -> u64 {
+    logs.iter().map(|it| it.log.bytes_of(namespace)).sum()
 }
 
 fn forget_trace(logs: &mut [HeldLog<'_>], limits: LogLimits) -> bool {

@@ -41,8 +41,8 @@ pub use self::plan::{Action, CopyPlan, KeeperCall};
 use waxwing_base::history_rules::HistoryRules;
 
 use super::OTHER_INSTANCE;
-use super::budget::HeldLog;
-use super::log::{Deletion, Items, Log, LogLimits, LogReport, NewerTopics};
+use super::budget::{HeldLog, NamespaceSums};
+use super::log::{DeletedCount, Deletion, Items, Log, LogLimits, LogReport, NewerTopics};
 use super::position::Start;
 
 /// New positions omit a start after the age of their topic and this time.
@@ -66,6 +66,8 @@ pub struct Copies {
     limits: Option<LogLimits>,
     /// Number of copies that have begun so far.
     begun: u64,
+    /// For these copies and this node's own log.
+    pub(super) sums: NamespaceSums,
 }
 
 /// The copy of a start that counts.
@@ -235,8 +237,8 @@ impl Copies {
     }
 
     /// Deletes messages from copies of starts that have ended. Other copies follow the log of their
-    /// start. Returns how many messages each copy has lost.
-    pub fn delete(&mut self, deletion: &Deletion, now: Time) -> Vec<(Start, u64)> {
+    /// start. Returns how many messages each log of a copy loses.
+    pub fn delete(&mut self, deletion: &Deletion, now: Time) -> Vec<(Start, DeletedCount)> {
         let has_ended = |(start, _): (Start, u64)| {
             self.starts.get(&start).is_none_or(|known| known.ended.is_some())
         };
@@ -247,11 +249,15 @@ impl Copies {
         let mut counts = Vec::new();
         for (start, known) in &mut self.starts {
             if let Some(copy) = known.copy.as_mut().filter(|_| known.ended.is_some()) {
-                let deleted = copy.logs().map(|log| log.carry_out(deletion)).max();
-                if let Some(deleted) = deleted.filter(|deleted| *deleted > 0) {
-                    copy.deletions += 1;
-                    counts.push((*start, deleted));
+                let mut has_changed = false;
+                for log in copy.logs() {
+                    let deleted = log.carry_out(deletion);
+                    if deleted.get() > 0 || log.has_passes() {
+                        counts.push((*start, deleted));
+                        has_changed = true;
+                    }
                 }
+                copy.deletions += u64::from(has_changed);
             }
         }
         counts
@@ -274,7 +280,7 @@ impl Copies {
     }
 
     /// The logs of all copies.
-    pub(super) fn logs(&mut self) -> impl Iterator<Item = &mut Log> {
+    pub fn logs(&mut self) -> impl Iterator<Item = &mut Log> {
         self.starts.values_mut().filter_map(|known| known.copy.as_mut()).flat_map(LogCopy::logs)
     }
 

@@ -11,6 +11,7 @@
 //! - **Copies** find in a topic's next item which messages the log had evicted before. So if the
 //!   last messages are deleted, an item without content takes their place too.
 //! - **Deletions** are items too, so a copy carries them out in their place.
+//! - **Changes of many topics** happen in slices (`passes`).
 //! - **Latest values** stay until a later message supersedes them (`latest`).
 //!
 //! Invariant: above the floor that `read` returns, no message of the topic is missing, apart from
@@ -20,23 +21,27 @@ mod deletions;
 mod eviction;
 mod journal;
 mod latest;
+mod passes;
 mod read;
 mod sizes;
 #[cfg(test)]
 pub(crate) mod tests;
 mod topic;
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::fast::RandomState;
 use waxwing_base::history_rules::{Coverage, HistoryRules, Keep};
+use waxwing_base::slices::{SLICE, drop_table};
 use waxwing_base::types::{Namespace, Time, Topic};
 
+pub use self::deletions::DeletedCount;
 use self::journal::Journal;
 pub use self::journal::LogChanges;
+use self::passes::Pass;
 use self::sizes::Sizes;
 pub(super) use self::sizes::{Rank, Size};
 use self::topic::{Floor, LoggedBatch, TopicLog};
@@ -90,8 +95,6 @@ const TOPIC_MEMORY: u64 = 900;
 
 /// Number of batches that one append evicts at most because of the limits for all topics.
 const EVICTIONS_PER_APPEND: usize = 16;
-/// Number of batches and items that one call of `expire` removes at most.
-const EXPIRE_STEPS: usize = 1_000;
 /// Number of items that one call of `topics_after` visits at most.
 const VISITED_MAX: usize = 50_000;
 
@@ -106,6 +109,8 @@ pub struct Log {
     traces: BTreeMap<u64, Item>,
     /// Where `traces` has the item of a topic, and up to where its messages may be missing.
     quiet: SplitMap<Topic, (u64, Floor)>,
+    /// Number of topics in `quiet`, for each namespace that has any.
+    quiet_counts: HashMap<Namespace, usize, RandomState>,
     sizes: Sizes,
     /// The topics, by the time when to look for old messages, and by their ids.
     due: BTreeMap<(Time, u64), Topic>,
@@ -127,6 +132,21 @@ pub struct Log {
     epoch_ms: u64,
     coverage: Coverage,
     journal: Journal,
+    /// The oldest first.
+    passes: VecDeque<Pass>,
+    /// Whether a topic with messages has begun to keep its latest one.
+    pub(super) has_new_latest: bool,
+}
+
+impl Drop for Log {
+    fn drop(&mut self) {
+        use std::mem::take;
+        let len = self.batches.len() + self.traces.len();
+        let sizes = std::mem::replace(&mut self.sizes, Sizes::new(LogLimits::NONE));
+        let items = (take(&mut self.batches), take(&mut self.traces), take(&mut self.journal));
+        let topics = (take(&mut self.topics), take(&mut self.quiet), take(&mut self.due), sizes);
+        drop_table(len, (items, topics));
+    }
 }
 
 /// The content at a number.
@@ -145,6 +165,7 @@ impl Log {
             batches: BTreeMap::new(),
             traces: BTreeMap::new(),
             quiet: SplitMap::default(),
+            quiet_counts: HashMap::default(),
             sizes: Sizes::new(LogLimits::NONE),
             due: BTreeMap::new(),
             floor: Floor::default(),
@@ -156,6 +177,8 @@ impl Log {
             epoch_ms: u64::MAX,
             coverage: Coverage::default(),
             journal: Journal::default(),
+            passes: VecDeque::new(),
+            has_new_latest: false,
         }
     }
 
@@ -201,6 +224,7 @@ impl Log {
     /// Appends a batch that was just published, without its encoded forms. The time does not depend
     /// on the size of the log.
     pub fn append(&mut self, batch: &Batch, user: Option<Arc<str>>, keep: Keep, now: Time) {
+        self.finish_topic(batch.topic());
         let logged = LoggedBatch::new(Arc::new(batch.without_forms()), now, user);
         self.push(logged, None, keep);
         if keep.store {
@@ -216,7 +240,10 @@ impl Log {
         self.epoch_ms = logged.batch.head().time_ms.saturating_sub(at.as_millis());
         let log = self.topics.get_or_insert_with(topic.clone(), || {
             let (trace, known) = self.quiet.remove(&topic).unzip();
-            trace.into_iter().for_each(|trace| self.journal.note(trace));
+            if let Some(trace) = trace {
+                self.journal.note(trace);
+                eviction::uncount(&mut self.quiet_counts, &topic);
+            }
             let trace = trace.and_then(|trace| self.traces.remove(&trace));
             let highest = trace.map(|trace| trace.highest).unwrap_or_default();
             let copied = before.map(|number| Floor { number, at });
@@ -259,6 +286,7 @@ impl Log {
             }
             match content {
                 Content::Batch(batch) => {
+                    self.finish_topic(batch.topic());
                     let before = Some(before).filter(|it| !self.deleted_ends.remove(it));
                     if self.topics.get(batch.topic()).is_some_and(|log| Some(log.last()) < before) {
                         // The other log has evicted messages before they came here.
@@ -272,6 +300,7 @@ impl Log {
                     }
                 }
                 Content::Evicted(topic) => {
+                    self.finish_topic(&topic);
                     self.evict_all(&topic);
                     self.leave_trace(topic, (last, at), Floor { number: before, at }, highest);
                 }
@@ -292,9 +321,9 @@ impl Log {
 
     /// The items after a number, with about `bytes_max` bytes.
     pub fn after(&self, number: u64, bytes_max: usize) -> Items {
-        let (mut items, mut bytes) = (Vec::<Item>::new(), 0);
+        let (mut items, mut bytes, cleared) = (Vec::<Item>::new(), 0, self.cleared_upto());
         let mut upto = self.upto.max(number);
-        for (last, entry) in self.entries(number) {
+        for (last, entry) in self.entries(number.max(cleared)) {
             let Some(item) = self.item(last, entry) else { continue };
             bytes += match &item.content {
                 Content::Batch(batch) => batch.cost(),
@@ -306,7 +335,7 @@ impl Log {
             }
             items.push(item);
         }
-        let (floor, has_lost_values) = (self.floor.number, self.has_lost_values);
+        let (floor, has_lost_values) = (self.floor.number.max(cleared), self.has_lost_values);
         Items { items, upto, floor, has_lost_values, coverage: self.coverage.clone() }
     }
 
@@ -336,8 +365,7 @@ impl Log {
     /// Evicts what is too old. Handles a limited number of items, and returns whether there are
     /// more.
     pub fn expire(&mut self, now: Time) -> bool {
-        (0..EXPIRE_STEPS)
-            .all(|_| self.evict_old(now) || self.forget_old_trace(now) || self.make_room())
+        (0..SLICE).all(|_| self.evict_old(now) || self.forget_old_trace(now) || self.make_room())
     }
 
     /// Takes the same time for all logs.
@@ -473,6 +501,17 @@ impl Items {
         let size =
             |item: &Item| if let Content::Batch(batch) = &item.content { batch.cost() } else { 0 };
         self.items.iter().map(size).sum()
+    }
+
+    /// Consecutive parts with at most `SLICE` items. There is at least one.
+    pub fn into_slices(self) -> impl Iterator<Item = Self> {
+        let Self { items, upto, floor, has_lost_values, coverage } = self;
+        let (count, mut rest) = (items.len().div_ceil(SLICE).max(1), items.into_iter());
+        (1..=count).map(move |number| {
+            let items = Vec::from_iter(rest.by_ref().take(SLICE));
+            let upto = items.last().filter(|_| number < count).map_or(upto, |item| item.last);
+            Self { items, upto, floor, has_lost_values, coverage: coverage.clone() }
+        })
     }
 }
 

@@ -51,7 +51,7 @@ impl QueueState {
             }
         }
         gap.topics.retain(|topic| !held.aside.contains_key(topic));
-        self.bytes += added * GAP_COST;
+        self.add_bytes(added * GAP_COST);
         (0..added).for_each(|_| self.count_gap(gap.reason));
         (is_for_all || !gap.topics.is_empty()).then_some(gap)
     }

@@ -355,7 +355,7 @@ impl QueueState {
             let Missing::Filling { later, .. } = missing else { return skipped };
             if let Some(later) = later.as_mut().filter(|_| has_room) {
                 later.push(batch.clone());
-                self.bytes += cost;
+                self.add_bytes(cost);
                 return PushOutcome::Queued;
             }
             self.bytes -= cost_of(later.take().as_deref());
@@ -390,7 +390,7 @@ impl QueueState {
                 None => return self.push(|| MailboxEntry::Batch(batch.clone()), batch, cost, now),
                 Some(Missing::Filling { later: Some(later), .. }) => {
                     later.push(batch.clone());
-                    self.bytes += cost;
+                    self.add_bytes(cost);
                     return PushOutcome::Queued;
                 }
                 Some(Missing::Joining { .. }) => return PushOutcome::Behind { is_new: false },

@@ -62,7 +62,7 @@ impl Mailbox {
     pub fn take_over(&self, bytes: usize) -> bool {
         let mut state = self.state.lock();
         let fits = !state.is_closed() && state.bytes + bytes <= state.limit / 4 * 3;
-        state.bytes += if fits { bytes } else { 0 };
+        state.add_bytes(if fits { bytes } else { 0 });
         fits
     }
 

@@ -9,6 +9,8 @@ mod rare;
 use std::collections::VecDeque;
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
@@ -72,6 +74,10 @@ pub(super) struct QueueState {
     takes: u32,
     /// When `progress` first noticed the last take. Zero if it has not noticed it yet.
     pub(super) seen_at: Time,
+    /// The active mailboxes of this one's block in a `MailboxList`, and its bit there.
+    pub(super) active_mask: Option<Arc<AtomicU64>>,
+    pub(super) bit: u8,
+    pub(super) is_active: bool,
     rare: Option<Box<RareState>>,
 }
 
@@ -95,6 +101,9 @@ impl QueueState {
             delivered: 0,
             takes: 0,
             seen_at: Time::ZERO,
+            active_mask: None,
+            bit: 0,
+            is_active: false,
             rare: None,
         }
     }
@@ -102,6 +111,12 @@ impl QueueState {
     /// Reason of the gaps that this mailbox creates.
     fn reason(&self) -> GapReason {
         if self.shared.is_some() { GapReason::Link } else { GapReason::SlowSubscriber }
+    }
+
+    #[inline]
+    pub(super) fn add_bytes(&mut self, bytes: usize) {
+        self.bytes += bytes;
+        self.activate();
     }
 
     pub(super) fn append(&mut self, entry: MailboxEntry) {
@@ -116,7 +131,7 @@ impl QueueState {
             | MailboxEntry::InterestBarrier(_)
             | MailboxEntry::Marker(_) => {}
         }
-        self.bytes += entry.cost();
+        self.add_bytes(entry.cost());
         if let Some(held) = &mut self.held {
             if let Some(aside) = entry.batch().and_then(|it| held.aside.get_mut(it.topic())) {
                 return aside.push(entry);
@@ -258,7 +273,7 @@ impl QueueState {
             self.end_dropping();
             return PushOutcome::Dropped;
         }
-        self.bytes += batch.cost();
+        self.add_bytes(batch.cost());
         if self.is_slow(batch, now) { PushOutcome::Slow } else { PushOutcome::Queued }
     }
 

@@ -6,24 +6,21 @@
 //! - **Positions.** Under a topic's lock, all subscribers have the messages up to the topic's
 //!   position, apart from subscribers that are behind. During a push in slices, it includes the
 //!   batch that some subscribers still have to get. `position_of` takes that into account.
-//! - **Marks.** A quiet topic sends its position to its subscribers from time to time.
 
 use std::cell::LazyCell;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{Time, Topic};
 
 use super::push::{is_excluded, push_send_queues};
-use super::{Delivery, Registry, SLICE, TopicEntry};
+use super::{Delivery, Registry, TopicEntry};
 use crate::history::progress::Arrival;
-use crate::history::{Deletion, History, Position, Start};
+use crate::history::{DeletedCount, Deletion, History, Position, Start};
 use crate::mailbox::{Fill, Hole};
-use crate::{Batch, Mailbox, Origin};
+use crate::{Batch, Mailbox};
 
 /// A publish to a topic with history.
 #[derive(Debug, Clone)]
@@ -96,17 +93,10 @@ impl Registry {
         (batch, delivery)
     }
 
-    /// Deletes messages from this node's log. Returns how many.
-    pub fn delete_kept(&self, deletion: Deletion, now: Time) -> u64 {
-        let deletion = Arc::new(deletion);
+    /// Deletes messages from this node's log.
+    pub fn delete_kept(&self, deletion: Deletion, now: Time) -> DeletedCount {
         let mut log = self.history.own.lock();
-        let number = self.numbers.fetch_add(1, Ordering::Relaxed);
-        let mut deleted = 0;
-        for topic in log.begin_deletion(number, deletion.clone(), now) {
-            deleted += log.delete_from(&topic, &deletion, number);
-            MutexGuard::bump(&mut log);
-        }
-        deleted
+        log.delete(self.numbers.fetch_add(1, Ordering::Relaxed), &Arc::new(deletion), now)
     }
 
     /// Notes a batch of a topic with history under the topic's lock. If it is the next one for the
@@ -257,45 +247,6 @@ impl Registry {
         self.remove_known(topic, &hole.upto, &mut fill.position.receipts);
         if mailbox.fill(topic, hole, fill) {
             self.history.catch_up.add(mailbox);
-        }
-    }
-
-    /// Sends the position of quiet topics to their subscribers, for the topics of these stripes, of
-    /// which there are `STRIPES`. Positions then stay valid although old messages are evicted.
-    pub fn push_marks(&self, stripes: Range<usize>, origin: &Arc<Origin>, now: Time) {
-        let rules = self.history.rules.read().now().clone();
-        if rules.is_empty() {
-            return;
-        }
-        for stripe in self.stripes.iter().skip(stripes.start).take(stripes.len()) {
-            let mut topics: Vec<Topic> = stripe.lock().keys().cloned().collect();
-            topics.retain(|topic| rules.of(topic).is_some());
-            topics.iter().for_each(|topic| self.push_mark(topic, origin, now));
-        }
-    }
-
-    /// Sends a mark to all subscribers that have everything, apart from Redis clients. The topic's
-    /// lock is free after each `SLICE` of them.
-    fn push_mark(&self, topic: &Topic, origin: &Arc<Origin>, now: Time) {
-        let (mut from, mut more) = (0, true);
-        while more {
-            let mut delivery = Delivery::default();
-            {
-                let stripe = self.stripe(topic).lock();
-                // A push in slices carries a newer position to the same subscribers.
-                let entry = stripe.get(topic).filter(|entry| !entry.subscribers.in_slices());
-                let Some(entry) = entry else { return };
-                let all = entry.subscribers.as_slice();
-                let position = self.position_of_topic(topic);
-                let mark = Arc::new(Batch::mark(topic.clone(), origin.clone(), position));
-                let slice = all.iter().skip(from).take(SLICE);
-                for mailbox in slice.filter(|mailbox| !mailbox.wants_each_match()) {
-                    let pushed = mailbox.push_kept(&mark, &|| false, now);
-                    self.record(pushed, &mark, mailbox, &mut delivery);
-                }
-                from += SLICE;
-                more = from < all.len();
-            }
         }
     }
 

@@ -91,6 +91,10 @@ impl NamespaceTopics {
         }
     }
 
+    pub(super) fn has_any(&self, namespace: &Namespace) -> bool {
+        self.0.iter().any(|part| part.lock().contains_key(namespace))
+    }
+
     /// Topics of a part in the order of their names. Returns at most `limit` topics that start with
     /// `prefix` and come after `after`.
     pub(super) fn list(

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use waxwing_base::types::Namespace;
 
 use super::Apps;
+use crate::cluster::ClusterQuotas;
 use crate::derive::ClusterSecret;
 use crate::handler::{Handler, RawHandler};
 use crate::{AccessPolicy, Action, AuthError, Grant, JoinRule, Quota, signing};
@@ -141,7 +142,8 @@ fn grants_last_while_secret_and_namespace_do() {
 fn tenant_with_own_quota_keeps_the_rules() {
     let policy = policy(FILE, &["a"]);
     let larger = Arc::new(Quota { sessions: Some(70), ..Quota::DEFAULT });
-    let quotas = policy.quotas().with_cluster(&vec![("tenant-7".into(), larger)]);
+    let (file, cluster) = (policy.quotas(), ClusterQuotas::from_iter([("tenant-7", larger)]));
+    let quotas = file.with_cluster(file, &ClusterQuotas::default(), &cluster);
     for (name, sessions) in [("tenant-7", 70), ("tenant-8", 7)] {
         let quota = quotas.of(&namespace(name)).unwrap();
         let rules = quota.rules.as_ref().unwrap();

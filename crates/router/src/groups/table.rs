@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use smallvec::SmallVec;
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, Pattern, Time, Topic};
 use waxwing_pubsub::groups::{Load, announced, may_overlap};
 use waxwing_pubsub::mailbox::PushOutcome;
@@ -27,8 +28,6 @@ use super::{Rank, Share};
 
 /// A member is busy if it finishes none of its messages for this long.
 const STALLED_AFTER: Duration = Duration::from_millis(500);
-/// Members with a pattern can have a queue for each waiting message.
-const QUEUES_PER_TICK: usize = 1_000;
 
 /// A pattern, and whether it stands for a topic. A client can have both with the same text.
 pub(super) type Subscription = (Pattern, bool);
@@ -46,8 +45,9 @@ pub(super) struct Groups {
     queue_ids: HashMap<(Arc<str>, Topic), u64>,
     /// Numbers the queues, and the turns of members.
     serial: u64,
-    /// The last queue that `tick` has visited.
-    last_ticked: u64,
+    /// The last queue and the last member that `tick` has visited.
+    ticked_queue: u64,
+    ticked_member: u64,
     totals: GroupTotals,
 }
 
@@ -311,6 +311,7 @@ impl Groups {
             Queue { group: key.0, topic: key.1, takers, shares: VecDeque::new(), messages: 0 }
         });
         queue.messages += u64::from(waiting.share.batch.count());
+        self.totals.waiting += u64::from(waiting.share.batch.count());
         queue.shares.push_back(waiting);
     }
 
@@ -319,6 +320,7 @@ impl Groups {
         let queue = self.queues.get_mut(&id)?;
         let Waiting { share, payer, .. } = queue.shares.pop_front()?;
         queue.messages -= u64::from(share.batch.count());
+        self.totals.waiting -= u64::from(share.batch.count());
         self.members.entry(payer).and_modify(|payer| payer.release(&share));
         self.remove_if_empty(id);
         share.after_waiting(now)
@@ -378,22 +380,21 @@ impl Groups {
         self.members.entry(id).and_modify(|member| member.queues = taken.collect());
     }
 
-    /// Serves members whose mailboxes have room again, and announces the loads. Drops the expired
-    /// requests of the next queues, and returns their groups and topics. Call this at intervals.
+    /// Serves the next members if their mailboxes have room again, and announces their loads. Drops
+    /// the expired requests of the next queues, and returns their groups and topics. Call this at
+    /// intervals.
     pub(super) fn tick(&mut self, announce: Announce<'_>, now: Time) -> Vec<(Arc<str>, Topic)> {
-        for id in Vec::from_iter(self.members.keys().copied()) {
+        let members = next_slice(&self.members, &mut self.ticked_member);
+        for &id in &members {
             self.serve_member(id, now);
         }
-        let (later, earlier) = (self.last_ticked + 1.., ..=self.last_ticked);
-        let next = self.queues.range(later).chain(self.queues.range(earlier));
-        let next: Vec<u64> = next.map(|(id, _)| *id).take(QUEUES_PER_TICK).collect();
+        let next = next_slice(&self.queues, &mut self.ticked_queue);
         for &id in &next {
             while self.queues.get(&id).is_some_and(|it| it.shares[0].share.has_expired(now)) {
                 self.pop(id, now);
             }
-            self.last_ticked = id;
         }
-        for id in Vec::from_iter(self.members.keys().copied()) {
+        for id in members {
             self.update_load(id, announce, now);
         }
         let waiting = next.iter().filter_map(|id| self.queues.get(id));
@@ -476,6 +477,7 @@ impl Groups {
             }
             *bytes = bytes.saturating_sub(cost);
             *messages -= u64::from(share.batch.count());
+            self.totals.waiting -= u64::from(share.batch.count());
             taken.extend(share.clone().after_waiting(now));
             false
         });
@@ -588,15 +590,20 @@ impl Groups {
         reports
     }
 
+    /// Only the slice of queues that have existed longest gives the age.
     pub(super) fn totals(&self, now: Time) -> GroupTotals {
-        let ages = self.queues.values().map(|queue| now.since(queue.shares[0].since));
-        GroupTotals {
-            members: self.members.len() as u64,
-            waiting: self.queues.values().map(|queue| queue.messages).sum(),
-            oldest: ages.max().unwrap_or_default(),
-            ..self.totals
-        }
+        let ages = self.queues.values().take(SLICE).map(|queue| now.since(queue.shares[0].since));
+        let oldest = ages.max().unwrap_or_default();
+        GroupTotals { members: self.members.len() as u64, oldest, ..self.totals }
     }
+}
+
+/// The slice of ids after `last`, which it advances. The first id follows the greatest.
+fn next_slice<T>(table: &BTreeMap<u64, T>, last: &mut u64) -> Vec<u64> {
+    let next = table.range(*last + 1..).chain(table.range(..=*last));
+    let next: Vec<u64> = next.map(|(id, _)| *id).take(SLICE).collect();
+    *last = next.last().copied().unwrap_or(*last);
+    next
 }
 
 /// Adds a member's subscription to the index and its count, or removes it.

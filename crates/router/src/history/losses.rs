@@ -43,10 +43,10 @@ impl Router {
     /// `is_read` selects the topics whose subscribers read the messages from the logs.
     pub(super) fn report_gap_unless(&self, gap: &Gap, is_read: impl Fn(Keep) -> bool) {
         let history = self.registry.history();
-        for mailbox in self.mailboxes.read().iter() {
+        self.each_mailbox(|mailbox| {
             let subscriptions = mailbox.subscriptions.lock();
             if subscriptions.is_empty() {
-                continue;
+                return;
             }
             let has_history = |topic: &&Topic| {
                 !mailbox.wants_each_match()
@@ -57,7 +57,7 @@ impl Router {
             let may_return = history.is_on() && gap.topics.is_empty();
             if !may_return && !subscriptions.topics.iter().any(|topic| has_history(&topic)) {
                 mailbox.push_gap(gap.clone());
-                continue;
+                return;
             }
             let others = subscriptions.topics.iter().filter(|topic| !has_history(topic));
             let others: Vec<Topic> = others.cloned().collect();
@@ -66,7 +66,7 @@ impl Router {
             } else if !others.is_empty() {
                 mailbox.push_gap(Gap { topics: PeerState::named_topics(others), ..gap.clone() });
             }
-        }
+        });
     }
 
     /// No log has these messages any more. The subscribers of topics with history get the gap too,
@@ -78,9 +78,9 @@ impl Router {
     /// Like `report_lost_history`, for the topics whose rules `is_lost` selects.
     pub(super) fn report_lost_history_if(&self, gap: &Gap, is_lost: impl Fn(Keep) -> bool) {
         let history = self.registry.history();
-        for mailbox in self.mailboxes.read().iter() {
+        self.each_mailbox(|mailbox| {
             if mailbox.wants_each_match() || mailbox.is_member() {
-                continue;
+                return;
             }
             let subscriptions = mailbox.subscriptions.lock();
             let named = subscriptions
@@ -93,7 +93,7 @@ impl Router {
                 let topics = PeerState::named_topics(lost);
                 mailbox.push_gap(Gap { topics, ..gap.clone() });
             }
-        }
+        });
     }
 
     /// Answers a request for a marker. `next` is from `Registry::watermark`.

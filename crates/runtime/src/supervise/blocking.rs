@@ -1,6 +1,7 @@
 //! Runs work that waits for the disk or takes long, without delaying other tasks.
 
 use tokio::runtime::{Handle, RuntimeFlavor};
+use waxwing_base::slices::SLICE;
 
 /// Calls `work` while another thread runs the other tasks of this thread. Unlike with
 /// `spawn_blocking`, `work` can borrow, and the caller can't be cancelled meanwhile. Other futures
@@ -12,6 +13,12 @@ pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
     }
+}
+
+/// Like `blocking`, for a pass over `len` entries whose caller can't yield. A short pass keeps its
+/// thread. `work` must hold no lock for longer than a slice.
+pub fn blocking_if_large<T>(len: usize, work: impl FnOnce() -> T) -> T {
+    if len > SLICE { blocking(work) } else { work() }
 }
 
 #[cfg(test)]

@@ -14,10 +14,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_util::task::TaskTracker;
 use waxwing_base::injected_bugs;
-use waxwing_base::types::Namespace;
+use waxwing_base::types::{Namespace, Time};
 use waxwing_scheduler::{NamespaceLoad, Scheduler};
 
 use super::backoff::Backoff;
+use super::pauses::{PauseLog, Pauses};
 use super::{Clock, OnExit, Shutdown, Task};
 use crate::log;
 use crate::metrics::names;
@@ -33,6 +34,7 @@ struct Shared {
     shutdown: Shutdown,
     tracker: TaskTracker,
     scheduler: Scheduler,
+    pauses: Mutex<PauseLog>,
     rows: Mutex<BTreeMap<u64, TaskReport>>,
     next: AtomicU64,
     /// Why the node must stop. Only the first reason is kept.
@@ -85,6 +87,7 @@ impl Supervisor {
                 shutdown,
                 tracker: TaskTracker::new(),
                 scheduler: Scheduler::new(Clock::new()),
+                pauses: Mutex::default(),
                 rows: Mutex::default(),
                 next: AtomicU64::new(0),
                 fatal: Mutex::default(),
@@ -166,6 +169,18 @@ impl Supervisor {
     /// The namespaces whose clients have used the node in the last seconds, the busiest first.
     pub fn load(&self) -> Vec<NamespaceLoad> {
         self.shared.scheduler.load()
+    }
+
+    /// Records the longest delay of tasks since the last call. A periodic task calls it with the
+    /// time at which its own timer was due.
+    pub fn note_delay(&self, due: Time, now: Time) {
+        let delay = now.since(due).max(self.shared.scheduler.take_longest_delay());
+        metrics::histogram!(names::TASK_DELAY).record(delay);
+        self.shared.pauses.lock().note(delay, now);
+    }
+
+    pub fn pauses(&self) -> Pauses {
+        self.shared.pauses.lock().recent()
     }
 
     fn unlisted(

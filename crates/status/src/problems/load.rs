@@ -1,6 +1,6 @@
-//! Problems with busy namespaces and slow clients, and with limits that are almost reached.
+//! Problems with busy namespaces, pauses and slow clients, and with limits that are almost reached.
 
-use waxwing_runtime::supervise::NamespaceLoad;
+use waxwing_runtime::supervise::{NamespaceLoad, Pauses};
 
 use super::place::{command, place};
 use super::{DetectedProblem, NEAR_PERCENT, codes, problem};
@@ -8,6 +8,8 @@ use crate::inputs::StatusInputs;
 
 /// A namespace saturates the node if its clients wait for a thread in this share of the time.
 const SATURATED_WAITING: f64 = 0.95;
+/// So many pauses in a minute are a problem. A single one can be the move of a virtual machine.
+const PAUSES_MIN: usize = 5;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let raise_files = || {
@@ -33,6 +35,15 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let hint = format!("add a node, or lower publish_rate of namespace {namespace}");
         let saturated = problem(codes::SATURATED, namespace.as_str(), message, hint);
         all.push(DetectedProblem { namespace: namespace.to_string(), ..saturated });
+    }
+    let Pauses { count, longest } = inputs.pauses;
+    if count >= PAUSES_MIN {
+        let seconds = longest.as_secs_f64();
+        let message =
+            format!("this node has paused {count} times in a minute, for up to {seconds:.1} s");
+        let me = place(&inputs.me);
+        let hint = format!("check the CPU limit and the swap of {me}, or add a node");
+        all.push(problem(codes::PAUSES, "", message, hint));
     }
     let slow = inputs.router.slow_mailboxes;
     if slow > 0 {

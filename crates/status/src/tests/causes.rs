@@ -222,6 +222,8 @@ fn each_fault_is_reported_as_its_problem() {
     }
     check(|f| f.router.slow_mailboxes = 2, &["warning slow_sessions"], true, true);
     check(|f| f.load = load(1.0), &["warning saturated"], true, true);
+    check(|f| f.pauses.count = 4, &[], true, true);
+    check(|f| f.pauses.count = 5, &["warning pauses"], true, true);
     check(|f| f.load = load(0.5), &[], true, true);
     check(|f| f.process.open_fds = Some(950), &["warning limit_near"], true, true);
     check(|f| f.process.refuses_clients = true, &["error clients_refused"], true, true);

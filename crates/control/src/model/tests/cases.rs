@@ -183,15 +183,15 @@ fn revoked_keys_are_reported() {
     let revoked = |id: &str| AccessChange::KeyRevoked(id.into());
     let (name, quota) = (|| "acme".into(), QuotaRecord::default);
     let create = Change::CreateNamespace { name: name(), quota: quota() };
-    assert_eq!(access(create), [AccessChange::Namespaces]);
+    assert_eq!(access(create), [AccessChange::Namespace(name())]);
     for id in ["k", "l", "m"] {
         assert_eq!(access(Change::CreateKey(key(id, "acme"))), []);
     }
     assert_eq!(access(Change::RevokeKey { id: "l".into() }), [revoked("l")]);
     let update = Change::UpdateNamespace { name: name(), quota: quota(), expected: None };
-    assert_eq!(access(update), [AccessChange::Namespaces]);
+    assert_eq!(access(update), [AccessChange::Namespace(name())]);
     let delete = Change::DeleteNamespace { name: name(), contents: true };
-    assert_eq!(access(delete), [revoked("k"), revoked("m"), AccessChange::Namespaces]);
+    assert_eq!(access(delete), [revoked("k"), revoked("m"), AccessChange::Namespace(name())]);
 }
 
 #[test]

@@ -16,8 +16,9 @@ use openraft::storage::{RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
+use waxwing_base::slices::drop_table;
 use waxwing_runtime::log;
-use waxwing_runtime::supervise::blocking;
+use waxwing_runtime::supervise::{blocking, blocking_if_large};
 
 use super::super::types::{Membership, Position, RaftId, SnapshotMeta, StorageError, TypeConfig};
 use super::disk::Disk;
@@ -212,7 +213,19 @@ fn index(applied: Option<Position>) -> u64 {
 }
 
 impl Shared {
+    /// Copies the state if a snapshot is being built from it, which happens once per snapshot.
+    /// Readers don't wait meanwhile. Only the caller's task changes the state.
+    fn unshare(&self) {
+        let state = self.applied_state.read().state.clone();
+        if Arc::strong_count(&state) > 2 {
+            let copy = blocking_if_large(state.record_count(), || ControlState::clone(&state));
+            self.applied_state.write().state = Arc::new(copy);
+            drop_table(state.record_count(), state);
+        }
+    }
+
     fn apply(&self, entries: impl Iterator<Item = LogEntry>) -> Vec<Answers> {
+        self.unshare();
         let mut applied_state = self.applied_state.write();
         let mut changes = self.changes.lock();
         let mut recent_access = self.recent_access.lock();
@@ -228,8 +241,6 @@ impl Shared {
                     Answers::default()
                 }
                 EntryPayload::Normal(batch) => {
-                    // Copies the state if a snapshot is being built from it. This happens once per
-                    // snapshot.
                     let applied = Arc::make_mut(&mut applied_state.state).apply(&batch);
                     recent_access.note(&applied.touched.access);
                     recent_leases.note(&applied.touched.leases);
@@ -253,7 +264,8 @@ impl Shared {
 
     fn replace(&self, new: AppliedState) {
         let mut applied_state = self.applied_state.write();
-        *applied_state = new;
+        let former = std::mem::replace(&mut *applied_state, new).state;
+        drop_table(former.record_count(), former);
         self.note_membership(&applied_state.membership);
         *self.changes.lock() = ChangeSet { all: true, ..ChangeSet::default() };
         *self.recent_access.lock() = Recent::default();

@@ -63,7 +63,7 @@ impl Node {
         let read = |log: &Log, topic| log.read(&topic, &Since::Last(u32::MAX), usize::MAX).batches;
         let logs = budget.logs();
         let batches = logs.iter().flat_map(|it| {
-            it.log.topics(|_| true).into_iter().flat_map(|topic| read(it.log, topic))
+            it.log.first_topics(usize::MAX).into_iter().flat_map(|topic| read(it.log, topic))
         });
         BTreeSet::from_iter(batches.map(|it| it.head().time_ms)).into_iter().collect()
     }
@@ -188,4 +188,26 @@ fn copy_with_spare_elsewhere_stays_first() {
         assert_eq!(node.copies.spare().count(), usize::from(is_spare), "{case}");
         assert_eq!(node.copies.add_spare_holder(start, &d), !is_spare, "{case}");
     }
+}
+
+#[test]
+fn idle_budget_visits_two_of_many_namespaces() {
+    let (mut node, origin) = (Node::new(Keep::DEFAULT), origin(99));
+    for number in 1..=3_000 {
+        let batch = batch(&origin, &topic(&format!("team-{number}"), "a"), (number, 1), 0, 100);
+        node.own.append(&batch, None, Keep::DEFAULT, Time::ZERO);
+    }
+    node.hold(7, "b", "abc");
+    let of_copy = node.copies.report().1.bytes;
+    let of_team = node.own.report().bytes / 3_000;
+    let mut budget = Budget { node: &"a".into(), own: &mut node.own, copies: &mut node.copies };
+    while budget.trim() {}
+    assert_eq!(budget.fullest_namespace(), of_copy);
+
+    budget.copies.sums.visits = 0;
+    assert!(!budget.trim());
+    assert_eq!(budget.copies.sums.visits, 2);
+
+    budget.copies.clear();
+    assert!(budget.fullest_namespace().abs_diff(of_team) < 10);
 }

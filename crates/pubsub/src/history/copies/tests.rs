@@ -406,7 +406,8 @@ fn new_holder_knows_how_old_a_start_is() {
     let held = copies.readable(&ended).map(|(log, _, is_old)| (is_old, numbers(log)));
     assert_eq!(held.collect::<Vec<_>>(), [(true, vec![1])]);
 
-    assert_eq!(copies.delete(&deletion(None), now), [(start(), 1)]);
+    let deleted = copies.delete(&deletion(None), now);
+    assert!(deleted.iter().map(|(start, count)| (*start, count.get())).eq([(start(), 1)]));
     copies.expire(Keep::DEFAULT.age, now, &|_| false);
     assert_eq!(copies.heard().count(), 0);
     assert_eq!(copies.forgotten(), None, "clients that left a moment ago have missed nothing");

@@ -1,14 +1,44 @@
-//! Deletes messages from a log. The deletion of a user's messages visits all topics of a namespace.
-//! So it has steps, and publishes get the log in between.
+//! Deletes messages from a log. The deletion of a user's messages visits all topics of a namespace,
+//! so it is one of the `passes`.
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use waxwing_base::types::{Time, Topic};
 
+use super::passes::Change;
 use super::topic::LoggedBatch;
 use super::{Content, Deletion, Item, Log, Stamp};
 use crate::once::KeyUse;
+
+/// Number of messages that a deletion has removed from a log. It is final when the log has no
+/// passes.
+#[derive(Debug, Clone, Default)]
+pub struct DeletedCount(Arc<AtomicU64>);
+
+impl DeletedCount {
+    pub fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
+/// A deletion in one log.
+#[derive(Debug, Clone)]
+pub(super) struct DeletionWork {
+    deletion: Arc<Deletion>,
+    reach: Reach,
+    count: DeletedCount,
+}
+
+/// The messages that a deletion can remove.
+#[derive(Debug, Clone, Copy)]
+enum Reach {
+    /// Those before its item, which has this number.
+    Item(u64),
+    /// Those up to this stamp. The log that this one copies may still have them.
+    Stamp(Stamp),
+}
 
 impl Deletion {
     /// The messages of a batch that remain. `None` if the deletion does not concern the batch.
@@ -29,61 +59,70 @@ impl Deletion {
 }
 
 impl Log {
-    /// Deletes messages, and appends the deletion under this number. Returns how many messages were
-    /// deleted. Appends nothing if the log has the number already.
-    pub fn delete(&mut self, number: u64, deletion: &Arc<Deletion>, now: Time) -> u64 {
-        let topics = self.begin_deletion(number, deletion.clone(), now);
-        topics.iter().map(|topic| self.delete_from(topic, deletion, number)).sum()
-    }
-
-    /// The first step of `delete`. `delete_from` must follow for each of the returned topics.
-    pub fn begin_deletion(
-        &mut self,
-        number: u64,
-        deletion: Arc<Deletion>,
-        now: Time,
-    ) -> Vec<Topic> {
-        let topics = self.topics_of(&deletion);
+    /// Deletes messages, and appends the deletion under this number. Appends nothing if the log has
+    /// the number already.
+    pub fn delete(&mut self, number: u64, deletion: &Arc<Deletion>, now: Time) -> DeletedCount {
         if number > self.upto {
             self.upto = number;
-            let content = Content::Deletion(deletion);
+            let content = Content::Deletion(deletion.clone());
             let highest = Stamp::default();
             let item = Item { last: number, before: 0, at: now, user: None, highest, content };
             self.traces.insert(number, item);
         }
-        topics
+        self.begin_deletion(deletion.clone(), Reach::Item(number))
     }
 
-    /// Deletes messages without an item for copies. Returns how many. Nothing is missing
-    /// afterwards: the messages around them follow each other.
-    pub(in crate::history) fn carry_out(&mut self, deletion: &Deletion) -> u64 {
-        let topics = self.topics_of(deletion);
-        topics.iter().map(|topic| self.delete_alone(topic, deletion, u64::MAX)).sum()
+    /// Deletes messages without an item for copies. Nothing is missing afterwards: the messages
+    /// around them follow each other.
+    pub(in crate::history) fn carry_out(&mut self, deletion: &Deletion) -> DeletedCount {
+        self.begin_deletion(Arc::new(deletion.clone()), Reach::Stamp(Stamp(u64::MAX)))
     }
 
     /// Like `carry_out`, for an earlier deletion. Messages with a higher stamp stay.
     pub fn delete_before(&mut self, deletion: &Deletion, stamp: Stamp) {
-        for topic in self.topics_of(deletion) {
-            let Some(log) = self.topics.get(&topic) else { continue };
-            let last = log.batches.iter().rev().find(|logged| logged.batch.stamp() <= stamp);
-            self.delete_alone(&topic, deletion, last.map_or(0, |logged| logged.last));
-        }
+        self.begin_deletion(Arc::new(deletion.clone()), Reach::Stamp(stamp));
     }
 
     /// The lowest stamp of the messages. An earlier deletion concerns none of them.
     pub fn lowest_stamp(&self) -> Option<Stamp> {
-        let firsts = self.batches.values().filter_map(|it| self.topics.get(it)?.batches.front());
-        firsts.map(|it| it.batch.stamp()).min()
+        // The stamps of a start rise with its numbers.
+        let oldest = self.topics.get(self.batches.values().next()?)?;
+        oldest.batches.front().map(|logged| logged.batch.stamp())
     }
 
-    /// Like `delete_from`, although the log that this one copies may still have the messages.
-    fn delete_alone(&mut self, topic: &Topic, deletion: &Deletion, number: u64) -> u64 {
-        let end = |all: &Self| all.topics.get(topic).map(|log| log.last());
-        let (former, deleted) = (end(self), self.delete_from(topic, deletion, number));
-        if end(self) != former {
-            self.deleted_ends.extend(former);
+    fn begin_deletion(&mut self, deletion: Arc<Deletion>, reach: Reach) -> DeletedCount {
+        let work = DeletionWork { deletion, reach, count: DeletedCount::default() };
+        let Deletion { namespace, topic, message, key, .. } = &*work.deletion;
+        match topic {
+            _ if key.is_none() && message.is_some_and(|(start, _)| start != self.start) => {}
+            Some(topic) => {
+                self.finish_topic(topic);
+                self.delete_in(topic, &work);
+            }
+            None => self.begin_pass(Change::Delete(work.clone()), Some(namespace)),
         }
-        deleted
+        work.count
+    }
+
+    pub(super) fn delete_in(&mut self, topic: &Topic, work: &DeletionWork) {
+        let Some(log) = self.topics.get(topic) else { return };
+        let user = &work.deletion.user;
+        if user.is_some() && log.batches.iter().all(|logged| logged.user != *user) {
+            return;
+        }
+        let deleted = match work.reach {
+            Reach::Item(number) => self.delete_from(topic, &work.deletion, number),
+            Reach::Stamp(stamp) => {
+                let last = log.batches.iter().rev().find(|logged| logged.batch.stamp() <= stamp);
+                let (former, number) = (log.last(), last.map_or(0, |logged| logged.last));
+                let deleted = self.delete_from(topic, &work.deletion, number);
+                if self.topics.get(topic).is_none_or(|log| log.last() != former) {
+                    self.deleted_ends.insert(former);
+                }
+                deleted
+            }
+        };
+        work.count.0.fetch_add(deleted, Ordering::Relaxed);
     }
 
     /// The key of the message with this number. Its `first` is that number.
@@ -93,19 +132,9 @@ impl Log {
         (used.first <= number).then_some(KeyUse { first: number, ..used })
     }
 
-    /// The topics that can have messages for the deletion.
-    fn topics_of(&self, deletion: &Deletion) -> Vec<Topic> {
-        let is_elsewhere = deletion.message.is_some_and(|(start, _)| start != self.start);
-        match &deletion.topic {
-            _ if is_elsewhere && deletion.key.is_none() => Vec::new(),
-            Some(topic) => vec![topic.clone()],
-            None => self.sizes.topics_of(&deletion.namespace),
-        }
-    }
-
     /// Deletes messages of one topic. `number` is that of the deletion, so later messages stay.
     /// Returns how many messages were deleted.
-    pub fn delete_from(&mut self, topic: &Topic, deletion: &Deletion, number: u64) -> u64 {
+    fn delete_from(&mut self, topic: &Topic, deletion: &Deletion, number: u64) -> u64 {
         let Some(log) = self.topics.get_mut(topic) else { return 0 };
         let Some(newest) = log.batches.back() else { return 0 };
         let last = (newest.last, newest.at);

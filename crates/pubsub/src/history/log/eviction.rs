@@ -1,17 +1,39 @@
 //! Removes messages because of rules and limits. Each step is small, so that publishes never wait
 //! long for the log.
 
+use std::collections::HashMap;
+
+use foldhash::fast::RandomState;
 use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{Namespace, Time, Topic};
 
 use super::topic::Floor;
 use super::{Content, Item, Log, Rank, Size, Stamp, TRACE_AGE, TRACE_MEMORY};
 
+/// The topic has left `Log::quiet`.
+pub(super) fn uncount(counts: &mut HashMap<Namespace, usize, RandomState>, topic: &Topic) {
+    if let Some(count) = counts.get_mut(topic.namespace()) {
+        *count -= 1;
+        if *count == 0 {
+            counts.remove(topic.namespace());
+        }
+    }
+}
+
 impl Log {
-    /// The topics with messages, of the selected namespaces.
-    pub fn topics(&self, is_selected: impl Fn(&Namespace) -> bool) -> Vec<Topic> {
-        let namespaces = self.namespaces().map(|(name, _)| name).filter(|name| is_selected(name));
-        namespaces.flat_map(|namespace| self.sizes.topics_of(namespace)).collect()
+    /// Some topics with messages, the oldest first.
+    pub fn first_topics(&self, most: usize) -> Vec<Topic> {
+        self.sizes.topics_after(None, 0).map(|(_, topic)| topic.clone()).take(most).collect()
+    }
+
+    /// Whether the log has an item for a topic of the namespace.
+    pub(super) fn has_items_of(&self, namespace: &Namespace) -> bool {
+        self.bytes_of(namespace) > 0 || self.quiet_counts.contains_key(namespace)
+    }
+
+    /// A namespace whose size has changed since this call last returned it.
+    pub(in crate::history) fn take_resized(&mut self) -> Option<Namespace> {
+        self.sizes.take_resized()
     }
 
     /// The namespaces that have messages, with their bytes.
@@ -64,7 +86,7 @@ impl Log {
     }
 
     /// Changes what a topic keeps. `None` evicts all its messages.
-    pub fn set_keep(&mut self, topic: &Topic, keep: Option<Keep>) {
+    pub(super) fn set_keep(&mut self, topic: &Topic, keep: Option<Keep>) {
         let Some(keep) = keep else { return self.clear_topic(topic) };
         let Some(log) = self.topics.get_mut(topic) else { return };
         (log.keep, self.grown) = (keep, 0);
@@ -76,11 +98,6 @@ impl Log {
         }
         self.sizes.update(topic, log);
         self.schedule(topic);
-    }
-
-    /// Evicts all messages. They supersede no message of another log afterwards.
-    pub fn clear(&mut self) {
-        self.topics(|_| true).iter().for_each(|topic| self.clear_topic(topic));
     }
 
     fn clear_topic(&mut self, topic: &Topic) {
@@ -144,8 +161,10 @@ impl Log {
         self.has_lost_values |= item.is_lost_value();
         let Item { last, at, content, .. } = item;
         self.journal.note(last);
-        if let Content::Evicted(topic) = content {
-            self.quiet.remove(&topic);
+        if let Content::Evicted(topic) = content
+            && self.quiet.remove(&topic).is_some()
+        {
+            uncount(&mut self.quiet_counts, &topic);
         }
         if last > self.floor.number {
             self.floor = Floor { number: last, at };
@@ -201,6 +220,8 @@ impl Log {
         if let Some((former, _)) = self.quiet.insert(topic.clone(), (last, floor)) {
             self.traces.remove(&former);
             self.journal.note(former);
+        } else {
+            *self.quiet_counts.entry(topic.namespace().clone()).or_default() += 1;
         }
         let content = Content::Evicted(topic);
         let item = Item { last, before: floor.number, at, user: None, highest, content };

@@ -2,11 +2,12 @@
 //!
 //! Invariant: the journal is no larger than the log, however long the store fails.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use waxwing_base::history_rules::{Coverage, HistoryRules, StoredTopics};
-use waxwing_base::types::Namespace;
+use waxwing_base::slices::{SLICE, drop_table};
+use waxwing_base::types::{Namespace, Topic};
 
 use super::{Item, Items, Log, LogContent};
 use crate::Batch;
@@ -26,6 +27,8 @@ pub(super) struct Journal {
     changed: BTreeSet<u64>,
     /// From the last call of `take_changes`.
     topics: Option<Arc<StoredTopics>>,
+    /// After a change of `topics`, the items after this number have yet to follow it.
+    unchecked: Option<u64>,
     keys: Vec<(Namespace, KeyUse)>,
     /// While another instance reads the rows, new batches get one even if they are evicted at once.
     pub(super) appended: Vec<Item>,
@@ -33,13 +36,18 @@ pub(super) struct Journal {
     room: usize,
 }
 
-/// Unwritten changes of a log.
+/// Unwritten changes of a log, which `Log::take_changes` collects in slices.
 #[derive(Debug, Default)]
 pub struct LogChanges {
     /// Rows that the store already has for the start are from another copy.
     pub is_new: bool,
-    pub items: Vec<Item>,
-    pub removed: Vec<u64>,
+    /// `None` removes the row.
+    pub rows: BTreeMap<u64, Option<Item>>,
+    /// Whether `rows` has all changes.
+    pub is_complete: bool,
+    /// Whether `rows` may concern earlier items. Otherwise the caller may write them without the
+    /// header, although they are not complete.
+    pub has_earlier: bool,
     /// Keys of new batches. They can outlive their messages.
     pub keys: Vec<(Namespace, KeyUse)>,
     pub upto: u64,
@@ -91,7 +99,8 @@ impl Log {
 
     /// The caller removes the rows of the log.
     pub fn leave_store(&mut self) {
-        self.journal = Journal::default();
+        let journal = std::mem::take(&mut self.journal);
+        drop_table(journal.rows.len(), journal);
     }
 
     /// Like `extend`, for items from this node's store.
@@ -101,71 +110,135 @@ impl Log {
         self.extend(items, rules);
     }
 
-    /// The caller must write the result before any later one. Rows from the number `unread` on stay
-    /// as they are until a later call. `None` if the log has no rows, and needs none.
+    /// Adds a slice of the changes, and the current header. The caller must write them before any
+    /// later ones. Rows from the number `unread` on stay as they are until a later call. Returns
+    /// false if the log has no rows, and needs none.
     pub fn take_changes(
         &mut self,
         rules: &HistoryRules,
         topics: &Arc<StoredTopics>,
         unread: u64,
-    ) -> Option<LogChanges> {
+        changes: &mut LogChanges,
+    ) -> bool {
         if topics.is_empty() && !self.journal.is_begun {
-            return None;
+            return false;
         }
-        if self.journal.topics.replace(topics.clone()).as_ref() != Some(topics) {
-            self.drop_unstored(rules, topics);
-            self.journal.cursor = 0;
+        if !std::mem::replace(&mut self.journal.is_begun, true) {
+            *changes = LogChanges { is_new: true, ..LogChanges::default() };
         }
-        let mut journal = std::mem::take(&mut self.journal);
-        let later = journal.changed.split_off(&unread);
-        let mut numbers = std::mem::replace(&mut journal.changed, later);
-        let is_stored = |entry: LogContent<'_>| entry.topic().is_some_and(|it| topics.has(it));
-        let entries = self.entries(journal.cursor);
-        let differing = entries.filter(|(last, it)| is_stored(*it) != journal.rows.contains(last));
-        numbers.extend(differing.map(|(last, _)| last));
-        let coverage = self.coverage.clone();
-        let mut changes = LogChanges {
-            is_new: !journal.is_begun,
-            keys: std::mem::take(&mut journal.keys),
-            upto: self.upto,
-            floor: self.floor.number,
-            has_lost_values: self.has_lost_values,
-            coverage: if self.is_restored() { coverage } else { coverage.limited_to(topics) },
-            ..LogChanges::default()
+        self.note_topics(topics);
+        changes.is_complete = self.take_new(topics, changes) && {
+            changes.has_earlier = true;
+            self.take_unchecked(rules, topics, changes)
+                && self.take_changed(topics, unread, changes)
         };
-        for number in numbers {
-            let batch = self.batches.get(&number).map(LogContent::Batch);
-            let entry = batch.or_else(|| self.traces.get(&number).map(LogContent::Trace));
-            if let Some(item) =
-                entry.filter(|it| is_stored(*it)).and_then(|it| self.item(number, it))
-            {
-                journal.rows.insert(number);
-                changes.items.push(item);
-            } else if journal.rows.remove(&number) {
-                changes.removed.push(number);
+        let journal = &mut self.journal;
+        if changes.is_complete {
+            for item in journal.appended.drain(..).filter(|item| journal.rows.insert(item.last)) {
+                journal.changed.insert(item.last);
+                changes.rows.insert(item.last, Some(item));
             }
+            journal.room = if unread == u64::MAX { 0 } else { APPENDED_BYTES };
+            changes.keys = std::mem::take(&mut journal.keys);
         }
-        for item in journal.appended.drain(..).filter(|item| journal.rows.insert(item.last)) {
-            journal.changed.insert(item.last);
-            changes.items.push(item);
-        }
-        changes.items.sort_by_key(|item| item.last);
-        let room = if unread == u64::MAX { 0 } else { APPENDED_BYTES };
-        self.journal = Journal { is_begun: true, cursor: self.upto, room, ..journal };
-        Some(changes)
+        let coverage = self.coverage.clone();
+        changes.coverage = if self.is_restored() { coverage } else { coverage.limited_to(topics) };
+        (changes.upto, changes.floor) = (self.upto, self.floor.number);
+        changes.has_lost_values = self.has_lost_values;
+        true
     }
 
-    /// Lets a restored log follow rules that may have changed while it was in the store.
-    fn drop_unstored(&mut self, rules: &HistoryRules, topics: &Arc<StoredTopics>) {
-        if !self.is_restored() {
+    /// Checks all items again if the settings of their namespaces have changed.
+    fn note_topics(&mut self, topics: &Arc<StoredTopics>) {
+        let concerns_items = match self.journal.topics.replace(topics.clone()) {
+            None => self.is_restored() || self.journal.cursor > 0,
+            Some(former) if Arc::ptr_eq(&former, topics) => false,
+            Some(former) => {
+                let changed = topics.differences(&former);
+                changed.is_none_or(|names| names.iter().any(|name| self.has_items_of(name)))
+            }
+        };
+        if concerns_items {
+            self.journal.unchecked = Some(0);
+        }
+    }
+
+    /// The numbers and topics of the next items.
+    fn slice_after(&self, number: u64) -> Vec<(u64, Option<Topic>)> {
+        let entries = self.entries(number).take(SLICE);
+        entries.map(|(last, entry)| (last, entry.topic().cloned())).collect()
+    }
+
+    /// Takes a slice of the new items. Returns whether that was the last one.
+    fn take_new(&mut self, topics: &StoredTopics, changes: &mut LogChanges) -> bool {
+        let (mut numbers, mut visited, mut cursor) = (Vec::new(), 0, self.journal.cursor);
+        for (last, entry) in self.entries(cursor).take(SLICE) {
+            (visited, cursor) = (visited + 1, last);
+            let is_stored = entry.topic().is_some_and(|topic| topics.has(topic));
+            if is_stored && let Some(item) = self.item(last, entry) {
+                changes.rows.insert(last, Some(item));
+                numbers.push(last);
+            }
+        }
+        self.journal.rows.extend(numbers);
+        self.journal.cursor = if visited < SLICE { self.upto } else { cursor };
+        visited < SLICE
+    }
+
+    /// Like `take_new`, for the items whose settings may have changed.
+    fn take_unchecked(
+        &mut self,
+        rules: &HistoryRules,
+        topics: &Arc<StoredTopics>,
+        changes: &mut LogChanges,
+    ) -> bool {
+        let Some(after) = self.journal.unchecked else { return true };
+        let slice = self.slice_after(after);
+        self.journal.unchecked = slice.get(SLICE - 1).map(|(last, _)| *last);
+        for (last, topic) in slice {
+            let Some(topic) = topic else { continue };
+            let is_stored = topics.has(&topic);
+            // The rules may have changed while the log was in the store.
+            if self.is_restored() {
+                if !is_stored && self.coverage.has(&topic) {
+                    self.coverage = self.coverage.clone().limited_to(topics);
+                }
+                self.set_keep(&topic, rules.of(&topic).filter(|keep| keep.store));
+            }
+            if is_stored != self.journal.rows.contains(&last) {
+                self.take_row(last, topics, changes);
+            }
+        }
+        self.journal.unchecked.is_none()
+    }
+
+    /// Like `take_new`, for the items that have changed, or are gone.
+    fn take_changed(
+        &mut self,
+        topics: &StoredTopics,
+        unread: u64,
+        changes: &mut LogChanges,
+    ) -> bool {
+        for _ in 0..SLICE {
+            let Some(&number) = self.journal.changed.first().filter(|it| **it < unread) else {
+                return true;
+            };
+            self.journal.changed.remove(&number);
+            self.take_row(number, topics, changes);
+        }
+        false
+    }
+
+    fn take_row(&mut self, number: u64, topics: &StoredTopics, changes: &mut LogChanges) {
+        let batch = self.batches.get(&number).map(LogContent::Batch);
+        let entry = batch.or_else(|| self.traces.get(&number).map(LogContent::Trace));
+        let stored = entry.filter(|entry| entry.topic().is_some_and(|topic| topics.has(topic)));
+        let item = stored.and_then(|entry| self.item(number, entry));
+        if item.is_some() {
+            self.journal.rows.insert(number);
+        } else if !self.journal.rows.remove(&number) {
             return;
         }
-        let is_dropped = |topic| !topics.has(topic) && self.coverage.has(topic);
-        if self.entries(0).any(|(_, entry)| entry.topic().is_some_and(is_dropped)) {
-            self.coverage = self.coverage.clone().limited_to(topics);
-        }
-        for topic in self.topics(|_| true) {
-            self.set_keep(&topic, rules.of(&topic).filter(|keep| keep.store));
-        }
+        changes.rows.insert(number, item);
     }
 }

@@ -5,6 +5,7 @@
 //! loses messages first. No other topic of its `Rank` is more than one and a half times as large.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Bound::Excluded;
 
 use foldhash::fast::RandomState;
 use waxwing_base::types::{Namespace, Topic};
@@ -60,6 +61,8 @@ pub(super) struct Sizes {
     namespaces: HashMap<Namespace, Group, RandomState>,
     /// Namespaces that may exceed their limit.
     crowded: BTreeSet<Namespace>,
+    /// See `Log::take_resized`.
+    resized: BTreeSet<Namespace>,
 }
 
 #[derive(Debug, Default)]
@@ -67,12 +70,14 @@ struct Group {
     size: Size,
     /// By class and id. Of one class, the topic with the oldest beginning comes first.
     topics: BTreeMap<(u16, u64), Topic>,
+    /// Whether `Sizes::resized` has the namespace.
+    is_resized: bool,
 }
 
 impl Sizes {
     pub(super) fn new(limits: LogLimits) -> Self {
         let (all, namespaces) = (Group::default(), HashMap::default());
-        Self { limits, all, namespaces, crowded: BTreeSet::new() }
+        Self { limits, all, namespaces, crowded: BTreeSet::new(), resized: BTreeSet::new() }
     }
 
     pub(super) fn limits(&self) -> LogLimits {
@@ -80,10 +85,9 @@ impl Sizes {
     }
 
     pub(super) fn set_limits(&mut self, limits: LogLimits) {
-        if limits == self.limits {
+        if std::mem::replace(&mut self.limits, limits).namespace_bytes == limits.namespace_bytes {
             return;
         }
-        self.limits = limits;
         let crowded = |(_, group): &(&Namespace, &Group)| group.size.bytes > limits.namespace_bytes;
         self.crowded = self
             .namespaces
@@ -121,6 +125,9 @@ impl Sizes {
                 }
             }
         }
+        if !std::mem::replace(&mut group.is_resized, true) {
+            self.resized.insert(topic.namespace().clone());
+        }
         if group.size.bytes > self.limits.namespace_bytes {
             self.crowded.insert(topic.namespace().clone());
         } else if group.topics.is_empty() {
@@ -154,10 +161,33 @@ impl Sizes {
         self.namespaces.get(namespace).map_or(0, |group| group.size.bytes)
     }
 
-    /// The topics of a namespace.
-    pub(super) fn topics_of(&self, namespace: &Namespace) -> Vec<Topic> {
-        let group = self.namespaces.get(namespace);
-        group.map_or_else(Vec::new, |group| group.topics.values().cloned().collect())
+    pub(super) fn take_resized(&mut self) -> Option<Namespace> {
+        let namespace = self.resized.pop_first()?;
+        if let Some(group) = self.namespaces.get_mut(&namespace) {
+            group.is_resized = false;
+        }
+        Some(namespace)
+    }
+
+    /// The topics of one namespace or of all, in the order of their ids, which don't change.
+    pub(super) fn topics_after(
+        &self,
+        namespace: Option<&Namespace>,
+        id: u64,
+    ) -> impl Iterator<Item = (u64, &Topic)> + use<'_> {
+        let group = namespace.map_or(Some(&self.all), |name| self.namespaces.get(name));
+        let (mut classes, mut class) = (Vec::new(), 0);
+        while let Some(topics) = group.map(|group| &group.topics)
+            && let Some((&(next, _), _)) = topics.range((class + 1, 0)..).next()
+        {
+            class = next;
+            let of_class = topics.range((Excluded((class, id)), Excluded((class + 1, 0))));
+            classes.push(of_class.map(|((_, id), topic)| (*id, topic)).peekable());
+        }
+        std::iter::from_fn(move || {
+            let firsts = classes.iter_mut().filter_map(|class| Some((class.peek()?.0, class)));
+            firsts.min_by_key(|(id, _)| *id)?.1.next()
+        })
     }
 }
 

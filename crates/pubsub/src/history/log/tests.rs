@@ -172,7 +172,7 @@ fn deleted_value_is_still_announced() {
     let mut log = log_of_values(7, &topics, 10);
     let (namespace, topic) = (Namespace::default(), Some(topics[0].clone()));
     let deletion = Arc::new(Deletion { namespace, topic, message: None, user: None, key: None });
-    assert_eq!(log.delete(4, &deletion, Time::ZERO), 1);
+    assert_eq!(log.delete(4, &deletion, Time::ZERO).get(), 1);
     let stamps = log.latest_after(0, 2);
     let expected: Vec<_> = topics[..2].iter().map(|topic| (topic.clone(), Stamp(10))).collect();
     assert_eq!((stamps.topics, stamps.upto), (expected, 2));
@@ -230,7 +230,7 @@ fn copy_keeps_user_and_order() {
     let user = Some("ann".into());
     let namespace = Namespace::default();
     let deletion = Arc::new(Deletion { namespace, topic: None, message: None, user, key: None });
-    assert_eq!(log.delete(7, &deletion, Time::ZERO), 2);
+    assert_eq!(log.delete(7, &deletion, Time::ZERO).get(), 2);
     let items = log.after(0, usize::MAX);
     let seen: Vec<_> =
         items.items.iter().map(|it| (it.last, it.before, it.user.as_deref())).collect();
@@ -257,27 +257,11 @@ fn copy_knows_evictions_before_deleted_message() {
     let (namespace, message) = (Namespace::default(), Some((origin.start(), 4)));
     let deletion =
         Deletion { namespace, topic: Some(room.clone()), message, user: None, key: None };
-    assert_eq!(log.delete(5, &Arc::new(deletion), Time::from_millis(5_000)), 1);
+    assert_eq!(log.delete(5, &Arc::new(deletion), Time::from_millis(5_000)).get(), 1);
     copy.extend(log.after(3, usize::MAX), &HistoryRules::default());
     // The deleted message is no hole.
     assert_eq!([read(&log, &room), read(&copy, &room)], [(vec![], 2), (vec![], 2)]);
     assert_eq!(log.read(&room, &Since::Time(EPOCH_MS + 3_000), usize::MAX).floor, 0);
-}
-
-/// Publishes can come between the steps of a deletion.
-#[test]
-fn deletion_keeps_later_messages() {
-    let (mut log, topic) = filled(Keep::DEFAULT, 3);
-    let (namespace, user) = (Namespace::default(), None);
-    let deletion = Arc::new(Deletion { namespace, topic: None, message: None, user, key: None });
-    let topics = log.begin_deletion(4, deletion.clone(), Time::from_millis(4_000));
-    let later = batch(&origin(7), &topic, (5, 1), EPOCH_MS + 5_000, 100);
-    log.append(&later, None, Keep::DEFAULT, Time::from_millis(5_000));
-    assert_eq!(topics, std::slice::from_ref(&topic));
-    assert_eq!(log.delete_from(&topic, &deletion, 4), 3);
-    let mut copy = Log::new(origin(7).start());
-    copy.extend(log.after(0, usize::MAX), &HistoryRules::default());
-    assert_eq!([&log, &copy].map(|log| read(log, &topic)), [(vec![5], 0), (vec![5], 0)]);
 }
 
 /// Each log has 100 messages of 1,000 bytes, and the second log has the older ones.
@@ -350,7 +334,7 @@ fn deletion_with_key_covers_repeats_in_other_logs() {
     let deletion =
         Arc::new(Deletion { topic: Some(topic.clone()), message, key, ..Deletion::default() });
     for log in [&mut first, &mut other] {
-        assert_eq!(log.delete(3, &deletion, Time::ZERO), 1);
+        assert_eq!(log.delete(3, &deletion, Time::ZERO).get(), 1);
         assert_eq!(read(log, &topic), (vec![1], 0));
     }
 }

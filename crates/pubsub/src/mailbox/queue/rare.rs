@@ -80,6 +80,7 @@ impl QueueState {
     pub(in crate::mailbox) fn close(&mut self, why: Closed) {
         self.rare().closed.get_or_insert(why);
         self.rare().pacing = None;
+        self.activate();
     }
 
     #[inline]
@@ -108,6 +109,11 @@ impl QueueState {
 
     pub(in crate::mailbox) fn count_gap(&mut self, reason: GapReason) {
         self.rare().gaps[reason as usize] += 1;
+        self.activate();
+    }
+
+    pub(in crate::mailbox) fn take_gaps(&mut self) -> GapCounts {
+        self.rare.as_mut().map(|rare| std::mem::take(&mut rare.gaps)).unwrap_or_default()
     }
 
     pub(in crate::mailbox) fn gaps(&self) -> GapCounts {

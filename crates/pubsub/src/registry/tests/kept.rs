@@ -243,7 +243,8 @@ fn marks_reach_subscribers_that_have_everything() {
     let many: Vec<_> = (10..20 + 2 * SLICE as u64).map(mailbox).collect();
     many.iter().for_each(|mailbox| assert!(registry.subscribe(mailbox, &topic("kept:huge"))));
 
-    registry.push_marks(0..STRIPES, &origin(OWN), NOW);
+    (0..STRIPES)
+        .for_each(|it| registry.push_marks(it, crate::registry::Periods::ALL, &origin(OWN), NOW));
     let mut marks = Vec::new();
     reader.take_entries(usize::MAX, &mut |entry| {
         let MailboxEntry::Batch(mark) = entry else { return };
@@ -254,6 +255,46 @@ fn marks_reach_subscribers_that_have_everything() {
     for mailbox in [redis, by_pattern, joining, other] {
         assert_eq!(mailbox.report().bytes, 0, "mailbox {}", mailbox.id());
     }
+}
+
+#[test]
+fn each_topic_has_the_pace_of_its_rule() {
+    let registry = registry();
+    let rule = |glob, seconds| {
+        let age = std::time::Duration::from_secs(seconds);
+        PatternHistory::keeping(glob, Keep { age, ..Keep::DEFAULT })
+    };
+    let set_rules = |rules: &[PatternHistory]| {
+        let rules = HistoryRules::of_default_namespace(rules);
+        registry.history().rules.write().replace(Arc::new(rules), 1);
+    };
+    registry.history().turn_on();
+    set_rules(&[rule("short", 10), rule("long:*", 3_600)]);
+    let (short, long, late) = (mailbox(1), mailbox(2), mailbox(3));
+    registry.subscribe(&short, &topic("short"));
+    registry.subscribe(&late, &topic("late"));
+    for number in 0..200 {
+        registry.subscribe(&long, &topic(&format!("long:{number}")));
+    }
+    // Returns the visited stripes, and the marks of each mailbox.
+    let run = || {
+        let (mut visits, mut marks) = (0, [0; 3]);
+        for (stripe, due) in (0..1_024).flat_map(|second| registry.due_marks(second)) {
+            registry.push_marks(stripe, due, &origin(OWN), NOW);
+            visits += 1;
+            for (count, mailbox) in marks.iter_mut().zip([&short, &long, &late]) {
+                mailbox.take_entries(usize::MAX, &mut |_| *count += 1);
+            }
+        }
+        (visits, marks)
+    };
+    let (visits, marks) = run();
+    assert_eq!(marks, [256, 200, 0]);
+    assert!(visits <= 256 + 200, "{visits}");
+
+    set_rules(&[rule("late", 10)]);
+    registry.note_rules(Some(&[waxwing_base::types::Namespace::default()]));
+    assert_eq!(run().1, [0, 0, 256]);
 }
 
 #[test]

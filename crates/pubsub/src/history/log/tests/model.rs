@@ -113,8 +113,10 @@ impl Model {
                 store: Some(true),
             });
         }
-        let history = |patterns: Vec<_>| Arc::new(NamespaceHistory(patterns.into()));
-        let by_name = by_name.into_iter().map(|(name, patterns)| (name, history(patterns)));
+        let mut rules = HistoryRules::default();
+        for (name, patterns) in by_name {
+            rules.set(&name, Some(NamespaceHistory(patterns.into())));
+        }
         let start = origin(7).start();
         Self {
             log: Log::new(start),
@@ -122,7 +124,7 @@ impl Model {
             copied_floor: 0,
             complete: 0,
             rows: BTreeMap::new(),
-            rules: HistoryRules::new(by_name.collect(), Vec::new()),
+            rules,
             topics: TOPICS.map(|(namespace, name, _)| topic(namespace, name)).into(),
             published: Vec::new(),
             deleted: HashMap::new(),
@@ -179,10 +181,13 @@ impl Model {
     /// Writes the changes. The rows must then restore the same log as a new copy.
     fn store(&mut self) {
         let topics = Arc::new(StoredTopics::of(&self.rules));
-        let LogChanges { items, removed, floor, has_lost_values, coverage, .. } =
-            self.log.take_changes(&self.rules, &topics, u64::MAX).unwrap();
-        self.rows.retain(|number, _| !removed.contains(number));
-        self.rows.extend(items.into_iter().map(|item| (item.last, item)));
+        let mut changes = LogChanges::default();
+        assert!(self.log.take_changes(&self.rules, &topics, u64::MAX, &mut changes));
+        let LogChanges { rows, floor, has_lost_values, coverage, .. } = changes;
+        for (number, item) in rows {
+            self.rows.remove(&number);
+            self.rows.extend(item.map(|item| (number, item)));
+        }
         let [mut restored, mut copy] = [(); 2].map(|()| Log::new(self.log.start()));
         let items = self.rows.values().cloned().collect();
         restored.restore(
@@ -220,7 +225,7 @@ impl Model {
             }
         }
         let before = self.log.report().messages;
-        let deleted = self.log.delete(self.next, &Arc::new(deletion), self.now);
+        let deleted = self.log.delete(self.next, &Arc::new(deletion), self.now).get();
         assert_eq!(before - deleted, self.log.report().messages);
         self.next += 1;
     }
