@@ -175,6 +175,11 @@ impl Claim {
         self.fixed().requested
     }
 
+    /// Whether a node has made the claim for a later attachment, without a request.
+    pub fn is_adopted(&self) -> bool {
+        self.requested().epoch < self.epoch()
+    }
+
     pub fn number(&self) -> u64 {
         self.fixed().number
     }

@@ -48,7 +48,7 @@ pub use metadata::RawMembers;
 pub use requests::{
     HandoverEntry, NO_SESSION, Outcome, Owner, Track, TrackError, Tracked, Untrack, Untracked,
 };
-pub use tracker::{FullStateScan, ScanProgress, Tracker};
+pub use tracker::{FullStateScan, HandoverScan, ScanProgress, Tracker};
 pub use urgency::{Recipients, Urgency};
 pub use visible::{Count, Reference, Report, VisiblePresence};
 

@@ -1,9 +1,11 @@
 //! Recent removals of one replica, in order. A peer that missed some operations can get just these.
 //! Added claims need no log, because existing claims are found by their counter.
 
+use std::cell::LazyCell;
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
+use waxwing_base::shrink::shrink_queue;
 use waxwing_base::types::{Replica, Time};
 
 use super::{Dot, Removal, UntrackRecord};
@@ -98,15 +100,16 @@ impl Log {
         for _ in 0..most {
             match self.entries.front() {
                 Some(entry) if now.since(entry.when) >= KEPT => self.drop_first(),
-                _ => return,
+                _ => break,
             }
         }
+        shrink_queue(&mut self.entries);
     }
 
     /// Restarts the log after a full state, which doesn't contain earlier removals.
     pub(super) fn restart(&mut self, at: u64) {
         self.start = self.start.max(at);
-        self.entries.clear();
+        self.entries = VecDeque::new();
     }
 
     /// Skips `most` removals after operation `from`. Returns the operation of the next removal.
@@ -127,8 +130,9 @@ impl Log {
     /// second one, which then yielded to a third, the removal of the first names the third.
     pub(super) fn removals(&self, replica: &Replica, from: u64, to: u64) -> Vec<Removal> {
         let first = self.entries.partition_point(|entry| entry.at <= from);
-        let causes: HashMap<u64, &RemovalCause> =
-            self.entries.iter().skip(first).map(|entry| (entry.counter, &entry.because)).collect();
+        let causes: LazyCell<HashMap<u64, &RemovalCause>, _> = LazyCell::new(|| {
+            self.entries.iter().skip(first).map(|entry| (entry.counter, &entry.because)).collect()
+        });
         let is_needed = |entry: &&RemovalEntry| {
             entry.at <= to || entry.counter <= to && (entry.counter > from || entry.since < to)
         };

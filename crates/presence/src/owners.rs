@@ -6,6 +6,7 @@ use std::hash::BuildHasher;
 
 use foldhash::fast::RandomState;
 use hashbrown::HashTable;
+use waxwing_base::shrink::is_sparse;
 use waxwing_base::types::SessionId;
 
 use super::ids::{Id as _, SlotId};
@@ -84,6 +85,9 @@ impl Owners {
         match next {
             Some(next) => entry.get_mut().slot = next,
             None => drop(entry.remove()),
+        }
+        if is_sparse(table.len(), table.capacity()) {
+            table.shrink_to(2 * table.len(), |head| head.hash());
         }
     }
 }

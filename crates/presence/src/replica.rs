@@ -132,6 +132,8 @@ pub(super) struct ReplicaState {
     /// Claims of the replica, in the order of their counters.
     pub(super) dots: Sorted,
     pub(super) hidden: usize,
+    /// Number of claims in the namespace of `Tracker::count_records` that are not hidden.
+    pub(super) records: usize,
     /// Longest linger of all claims that the replica ever had on this node.
     pub(super) longest_linger: Duration,
     /// A counter of the replica, and the number of this node's operations that it knew at that
@@ -216,6 +218,7 @@ impl Replicas {
             covered: 0,
             dots: Sorted::default(),
             hidden: 0,
+            records: 0,
             longest_linger: Duration::ZERO,
             knew: None,
             digest: 0,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use foldhash::fast::RandomState;
+use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{SessionId, Time};
 
 use super::{Owner, RequestStamp};
@@ -127,6 +128,7 @@ impl Sessions {
 
     pub(super) fn remove(&mut self, session: SessionId) {
         let Some(known) = self.known.remove(&session) else { return };
+        shrink_map(&mut self.known);
         for (presence, at) in known.untracked {
             self.remember_unknown(session, presence, at);
         }

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 
 use foldhash::fast::RandomState;
+use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{SessionId, Topic};
 
 use super::claim_state::ClaimState;
@@ -182,6 +183,7 @@ impl Set {
             && let Some(topic_entry) = self.topic_entries.remove(topic_entry)
         {
             self.by_topic.remove(&topic_entry.topic);
+            shrink_map(&mut self.by_topic);
         }
     }
 

@@ -7,6 +7,7 @@ mod exhaustive;
 mod incarnations;
 mod injected_bugs;
 mod laws;
+mod lingers;
 mod phoenix;
 mod pieces;
 mod scenarios;

@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
+use waxwing_base::shrink::is_sparse;
 use waxwing_base::types::{SessionId, Time};
 
 use super::ids::{ReplicaId, SlotId};
@@ -33,6 +34,9 @@ impl Timers {
     pub(super) fn pop(&mut self, now: Time) -> Option<Due> {
         if self.next()? > now {
             return None;
+        }
+        if is_sparse(self.0.len(), self.0.capacity()) {
+            self.0.shrink_to(2 * self.0.len());
         }
         self.0.pop().map(|Reverse((_, due))| due)
     }

@@ -11,6 +11,7 @@ mod check;
 mod delta_requests;
 mod full_state;
 mod handover;
+mod lingers;
 mod local;
 mod merge;
 mod ownership;
@@ -20,6 +21,7 @@ mod work;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use foldhash::fast::RandomState;
+use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Namespace, NodeName, Replica, SessionId, Time, Topic};
 
 use super::claim_state::{ClaimEvent, ClaimState, LocalDetails};
@@ -35,9 +37,10 @@ use super::{
     UntrackRecord, Urgency, VisiblePresence,
 };
 use full_state::{ApplyingFullState, IncomingFullState};
-use work::Work;
+use work::{TURN, Work};
 
 pub use answer::{FullStateScan, ScanProgress};
+pub use handover::HandoverScan;
 
 /// All presences of one shard, as this node knows them. This is plain data without locks and
 /// clocks. Calls append their changes to a [`Diff`].
@@ -54,6 +57,10 @@ pub struct Tracker {
     sessions: Sessions,
     waiting: PendingWithdrawals,
     timers: Timers,
+    /// Deadlines that also wait for `lingers_end_until`.
+    lingers: Timers,
+    /// See `end_lingers_until`.
+    lingers_end_until: Option<Time>,
     /// Work that was too much for one call.
     work: VecDeque<Work>,
     /// Incomplete full states, by replica and sender.
@@ -72,6 +79,8 @@ pub struct Tracker {
     displaced: BTreeSet<(SessionId, u64)>,
     /// See `take_recipients`.
     recipients: Recipients,
+    /// See `count_records`.
+    records: Option<Namespace>,
     shown: usize,
     keys: usize,
     version: u64,
@@ -97,6 +106,8 @@ impl Tracker {
             sessions: Sessions::default(),
             waiting: PendingWithdrawals::default(),
             timers: Timers::default(),
+            lingers: Timers::default(),
+            lingers_end_until: None,
             work: VecDeque::new(),
             stages: BTreeMap::new(),
             part_margin: std::time::Duration::ZERO,
@@ -106,6 +117,7 @@ impl Tracker {
             lags: BTreeMap::new(),
             displaced: BTreeSet::new(),
             recipients: Recipients::default(),
+            records: None,
             shown: 0,
             keys: 0,
             version: 0,
@@ -186,6 +198,7 @@ impl Tracker {
             self.announce(presence, before, after, diff);
             self.set.drop_if_empty(presence);
         }
+        touched.shrink_to(2 * TURN);
         self.touched = touched;
     }
 
@@ -242,8 +255,7 @@ impl Tracker {
             self.recipients.urgency = Urgency::All;
         }
         // Watchers see nothing of an adoption.
-        let is_adoption = claim.requested().epoch < claim.epoch();
-        self.add_recipients(presence, claim.session(), !is_adoption);
+        self.add_recipients(presence, claim.session(), !claim.is_adopted());
         let slot = self.put(presence, claim, me, counter);
         if let Some(old) = old {
             let replaced = self.set.slots[old].counter;
@@ -361,6 +373,7 @@ impl Tracker {
     ) -> SlotId {
         let session = claim.session();
         let slot = self.set.insert(presence, claim, replica, counter);
+        self.replicas[replica].records += usize::from(self.is_record(presence));
         let slots = &self.set.slots;
         let known = &mut self.replicas[replica];
         known.longest_linger = known.longest_linger.max(slots[slot].claim.linger());
@@ -377,6 +390,7 @@ impl Tracker {
 
     /// Changes the state of a claim, and the indexes that depend on it.
     fn change_state(&mut self, id: SlotId, event: ClaimEvent) {
+        let records = usize::from(self.is_record(self.set.slots[id].presence));
         let slot = &mut self.set.slots[id];
         let Some(next) = slot.state.after(event) else {
             debug_assert!(false, "{event:?} is impossible in state {:?}", slot.state);
@@ -385,8 +399,12 @@ impl Tracker {
         slot.state = next;
         let known = &mut self.replicas[slot.replica];
         match event {
-            ClaimEvent::Hide => known.hidden += 1,
-            ClaimEvent::Show => known.hidden -= 1,
+            ClaimEvent::Hide => {
+                (known.hidden, known.records) = (known.hidden + 1, known.records - records);
+            }
+            ClaimEvent::Show => {
+                (known.hidden, known.records) = (known.hidden - 1, known.records + records);
+            }
             ClaimEvent::Withdraw => known.digest ^= hash_of_counter(slot.counter),
             ClaimEvent::Release | ClaimEvent::End => (),
         }
@@ -396,8 +414,10 @@ impl Tracker {
     fn take(&mut self, id: SlotId) {
         let slot = &self.set.slots[id];
         let (replica, counter, session) = (slot.replica, slot.counter, slot.claim.session());
+        let is_record = slot.state != ClaimState::Hidden && self.is_record(slot.presence);
         let slots = &self.set.slots;
         let known = &mut self.replicas[replica];
+        known.records -= usize::from(is_record);
         let place = known.dots.seek(|slot| slots[slot].counter.cmp(&counter));
         known.dots.remove(place);
         let Some(slot) = self.set.remove(id) else { return };
@@ -409,8 +429,13 @@ impl Tracker {
         }
         if replica == self.me {
             self.local.remove(&id);
+            shrink_map(&mut self.local);
             self.release_claim(session);
         }
+    }
+
+    fn is_record(&self, presence: PresenceId) -> bool {
+        self.records.as_ref().is_some_and(|it| self.set.topic(presence).namespace() == it)
     }
 
     /// Decreases the number of claims that a session has on this node.
@@ -492,15 +517,12 @@ impl Tracker {
         self.page(topic, None, None, usize::MAX)
     }
 
-    /// Topics with visible presences, in no particular order.
-    pub fn topics(&self) -> impl Iterator<Item = (&Topic, Count)> {
-        let count = |topic_entry: &TopicPresences| Count {
-            presences: topic_entry.shown,
-            keys: topic_entry.keys,
-        };
-        let topic_entries =
-            self.set.topic_entries.iter().filter(|(_, topic_entry)| topic_entry.shown > 0);
-        topic_entries.map(move |(_, topic_entry)| (&topic_entry.topic, count(topic_entry)))
+    /// A slice of the topics with visible presences, in no particular order. `None` after the last
+    /// slice. A topic stays in its slice while it has presences.
+    pub fn topic_slice(&self, slice: usize) -> Option<impl Iterator<Item = (&Topic, Count)>> {
+        let count = |it: &TopicPresences| Count { presences: it.shown, keys: it.keys };
+        let shown = self.set.topic_entries.block(slice)?.filter(|it| it.shown > 0);
+        Some(shown.map(move |it| (&it.topic, count(it))))
     }
 
     /// Increases with every visible change.
@@ -519,30 +541,25 @@ impl Tracker {
         shows.filter(|(_, claims, _)| *claims > 0)
     }
 
-    /// Like `orphans`, for the presences in one namespace. Visits all claims of the nodes that are
-    /// down.
-    pub fn orphans_in(&self, namespace: &Namespace) -> impl Iterator<Item = (&NodeName, usize)> {
-        let down = self.replicas.iter().filter(|(_, known)| {
-            known.status != ReplicaStatus::Up && known.dots.len() > known.hidden
-        });
-        down.map(move |(_, known)| {
-            let visible = known.dots.iter().filter(|slot| {
-                let slot = &self.set.slots[*slot];
-                slot.state != ClaimState::Hidden
-                    && self.set.topic(slot.presence).namespace() == namespace
-            });
-            (&known.replica.name, visible.count())
-        })
+    /// Names the namespace whose presences are records. Call it once, when the node starts.
+    pub fn count_records(&mut self, namespace: &Namespace) {
+        self.records = Some(namespace.clone());
+        for (_, slot) in self.set.slots.iter().filter(|(_, it)| it.state != ClaimState::Hidden) {
+            self.replicas[slot.replica].records += usize::from(self.is_record(slot.presence));
+        }
+    }
+
+    /// Like `orphans`, for the records.
+    pub fn orphaned_records(&self) -> impl Iterator<Item = (&NodeName, usize)> {
+        let down = self.replicas.iter().filter(|(_, known)| known.status != ReplicaStatus::Up);
+        down.map(|(_, known)| (&known.replica.name, known.records))
     }
 
     pub fn report(&self) -> Report {
         let down = self.replicas.iter().filter(|(_, known)| known.status != ReplicaStatus::Up);
-        let topics =
-            self.set.topic_entries.iter().filter(|(_, topic_entry)| topic_entry.shown > 0).count();
         Report {
             presences: self.shown,
             keys: self.keys,
-            topics,
             orphaned: down
                 .map(|(_, known): (_, &ReplicaState)| known.dots.len() - known.hidden)
                 .sum(),

@@ -107,7 +107,6 @@ pub struct Report {
     /// Visible presences.
     pub presences: usize,
     pub keys: usize,
-    pub topics: usize,
     /// Visible presences whose node is down.
     pub orphaned: usize,
     /// Withdrawn claims that wait for their successor.

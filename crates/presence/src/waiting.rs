@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Replica, Time};
 
 use super::Dot;
@@ -69,6 +70,7 @@ impl PendingWithdrawals {
     pub(super) fn remove(&mut self, slot: SlotId) {
         if let Some(PendingWithdrawal { successor, .. }) = self.by_slot.remove(&slot) {
             self.by_successor.remove(&(successor.actor, successor.counter, slot));
+            shrink_map(&mut self.by_slot);
         }
     }
 

@@ -1301,11 +1301,17 @@ pub struct Adopted {
 pub struct Mark {
     #[prost(uint64, tag = "1")]
     pub ticket: u64,
+    /// The receiver first finishes the adoptions that it has begun, and sends them.
+    #[prost(bool, tag = "2")]
+    pub after_adoptions: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Applied {
     #[prost(uint64, tag = "1")]
     pub ticket: u64,
+    /// As in the `Mark`. Version 0.6.0 answers at once, without it.
+    #[prost(bool, tag = "2")]
+    pub after_adoptions: bool,
 }
 /// One item of content.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

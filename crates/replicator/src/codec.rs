@@ -60,9 +60,11 @@ pub(super) enum Frame {
     },
     Mark {
         ticket: u64,
+        after_adoptions: bool,
     },
     Applied {
         ticket: u64,
+        after_adoptions: bool,
     },
 }
 
@@ -142,8 +144,10 @@ pub(super) fn encode(frame: Frame) -> Bytes {
             K::Adopt(pb::Adopt { ticket, topics: topics.names, entries, last })
         }
         Frame::Adopted { ticket, entries } => K::Adopted(pb::Adopted { ticket, entries }),
-        Frame::Mark { ticket } => K::Mark(pb::Mark { ticket }),
-        Frame::Applied { ticket } => K::Applied(pb::Applied { ticket }),
+        Frame::Mark { ticket, after_adoptions } => K::Mark(pb::Mark { ticket, after_adoptions }),
+        Frame::Applied { ticket, after_adoptions } => {
+            K::Applied(pb::Applied { ticket, after_adoptions })
+        }
     };
     pb::StateFrame { kind: Some(kind) }.encode_to_vec().into()
 }
@@ -175,8 +179,10 @@ pub(super) fn decode(payload: Bytes, hasher: &TopicHasher) -> Result<Frame, Code
             Frame::Adopt { ticket: adopt.ticket, entries, last: adopt.last }
         }
         K::Adopted(pb::Adopted { ticket, entries }) => Frame::Adopted { ticket, entries },
-        K::Mark(pb::Mark { ticket }) => Frame::Mark { ticket },
-        K::Applied(pb::Applied { ticket }) => Frame::Applied { ticket },
+        K::Mark(pb::Mark { ticket, after_adoptions }) => Frame::Mark { ticket, after_adoptions },
+        K::Applied(pb::Applied { ticket, after_adoptions }) => {
+            Frame::Applied { ticket, after_adoptions }
+        }
     })
 }
 

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use waxwing_base::slices::{SLICE, drop_table};
 use waxwing_base::types::{NodeName, SessionId, Time};
 use waxwing_membership::MemberState;
-use waxwing_presence::{HandoverEntry, SHARDS};
+use waxwing_presence::{HandoverEntry, HandoverScan, SHARDS};
+use waxwing_runtime::supervise::blocking_if_large;
 
 use super::peer::ALL_SHARDS;
 use super::{Replicator, ReplicatorHandle};
@@ -64,38 +66,22 @@ impl ReplicatorHandle {
         let replicator = &self.0;
         let since = replicator.now();
         let deadline = since + within;
-        let mut handed: Vec<HandoverEntry> = Vec::new();
-        replicator.change_all(|tracker, _, now| {
-            handed.append(&mut tracker.hand_over(&lingering, now));
-        });
+        // The peers may be adopting most of these presences already.
+        while replicator.shards.report().own > SLICE
+            && replicator.now() < since + within / 2
+            && replicator.adoptions_known_until(since, replicator.now()) < since
+        {
+            tokio::time::sleep(AGAIN_AFTER).await;
+        }
+        let since = replicator.now();
+        let handed = replicator.entries_to_hand_over(&lingering, since).await;
         let entries = handed.len();
         if entries == 0 {
             return HandoverResult::default();
         }
-        let mut tried: Vec<NodeName> = Vec::new();
-        loop {
-            let now = replicator.now();
-            let left = deadline.since(now);
-            match replicator.choose_recipient(&tried) {
-                Some(peer)
-                    if replicator.hand_to(&peer, after(&handed, now.since(since)), left).await =>
-                {
-                    return HandoverResult { entries, to: Some(peer) };
-                }
-                // The peer's link has changed. Try the others first.
-                Some(peer) => tried.push(peer),
-                None if replicator.has_no_recipient() => {
-                    return HandoverResult { entries, to: None };
-                }
-                None => {
-                    tried.clear();
-                    tokio::time::sleep(AGAIN_AFTER).await;
-                }
-            }
-            if replicator.now() >= deadline {
-                return HandoverResult { entries, to: None };
-            }
-        }
+        let to = replicator.hand_to_any(&handed, since, deadline).await;
+        drop_table(entries, handed);
+        HandoverResult { entries, to }
     }
 
     /// Number of live, linked peers that have not confirmed all of this node's operations. Requests
@@ -126,10 +112,57 @@ fn after(handed: &[HandoverEntry], time: Duration) -> Vec<HandoverEntry> {
         remaining: one.remaining.saturating_sub(time),
         ..one.clone()
     };
-    handed.iter().map(later).collect()
+    blocking_if_large(handed.len(), || handed.iter().map(later).collect())
 }
 
 impl Replicator {
+    async fn entries_to_hand_over(
+        &self,
+        lingering: &HashMap<SessionId, Time>,
+        now: Time,
+    ) -> Vec<HandoverEntry> {
+        let mut all = Vec::new();
+        for shard in 0..SHARDS {
+            let mut scan = HandoverScan::default();
+            while let Some(mut entries) = self
+                .change(shard, |tracker, _, _| tracker.hand_over_slice(&mut scan, lingering, now))
+            {
+                all.append(&mut entries);
+                tokio::task::yield_now().await;
+            }
+        }
+        all
+    }
+
+    /// Returns the peer that has adopted the entries. Their remaining times start at `since`.
+    async fn hand_to_any(
+        &self,
+        handed: &[HandoverEntry],
+        since: Time,
+        deadline: Time,
+    ) -> Option<NodeName> {
+        let mut tried: Vec<NodeName> = Vec::new();
+        loop {
+            let now = self.now();
+            let left = deadline.since(now);
+            match self.choose_recipient(&tried) {
+                Some(peer) if self.hand_to(&peer, after(handed, now.since(since)), left).await => {
+                    return Some(peer);
+                }
+                // The peer's link has changed. Try the others first.
+                Some(peer) => tried.push(peer),
+                None if self.has_no_recipient() => return None,
+                None => {
+                    tried.clear();
+                    tokio::time::sleep(AGAIN_AFTER).await;
+                }
+            }
+            if self.now() >= deadline {
+                return None;
+            }
+        }
+    }
+
     /// Returns the peer with the fewest known presences that is ready, linked and not in `tried`.
     fn choose_recipient(&self, tried: &[NodeName]) -> Option<NodeName> {
         let view = self.members();

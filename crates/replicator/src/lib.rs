@@ -8,11 +8,12 @@
 //!   when that is necessary.
 //! - `watch` sends a watcher a snapshot at a tick, and then the net changes of each tick.
 //! - `members` and `run` follow the membership, and handle deadlines.
-//! - `ends` ends the presences of a session.
+//! - `ends` ends the presences of a session. `adoptions` keeps them while another node adopts them.
 //! - `records` passes changes of records to `handlers`. Records are presences that only nodes use.
 //! - `joining` waits for the peers' presences when this node starts. `hand_over` gives its
 //!   presences to a peer when it leaves.
 
+mod adoptions;
 mod codec;
 mod ends;
 pub mod fuzz;
@@ -49,7 +50,7 @@ use waxwing_membership::SharedMembers;
 use waxwing_presence::{
     Count, Diff, Owner, SHARDS, Track, TrackError, Tracked, Tracker, Untrack, Untracked, shard_of,
 };
-use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task};
+use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor, Task, blocking_if_large};
 
 use self::hand_over::PendingHandovers;
 use self::joining::Joining;
@@ -384,13 +385,18 @@ impl ReplicatorHandle {
         self.0.shards.lock(shard_of(topic)).tracker.count(topic)
     }
 
-    /// The topics with presences, on all nodes. Visits all of them.
+    /// The topics with presences, on all nodes. Visits all of them, a slice under each lock.
     pub fn topics(&self) -> Vec<(Topic, Count)> {
         let mut all = Vec::new();
-        for shard in 0..SHARDS {
-            let tracker = &self.0.shards.lock(shard).tracker;
-            all.extend(tracker.topics().map(|(topic, count)| (topic.clone(), count)));
-        }
+        blocking_if_large(self.0.shards.report().presences, || {
+            for shard in 0..SHARDS {
+                for slice in 0.. {
+                    let tracker = &self.0.shards.lock(shard).tracker;
+                    let Some(topics) = tracker.topic_slice(slice) else { break };
+                    all.extend(topics.map(|(topic, count)| (topic.clone(), count)));
+                }
+            }
+        });
         all
     }
 

@@ -12,6 +12,7 @@ use waxwing_presence::{
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 
+use super::adoptions::has_many_adoptions;
 use super::codec::{self, CodecError, Frame};
 use super::peer::{Log, PeerInner, PeerState};
 use super::pings::Ping;
@@ -84,14 +85,19 @@ impl StateHandler for Replicator {
             Frame::Adopted { ticket, entries } => {
                 self.handovers.answered(ticket, &link.peer, entries);
             }
-            Frame::Mark { ticket } => {
+            Frame::Mark { ticket, after_adoptions } => {
                 let mut state = peer.state.lock();
-                state.applied_due = Some(ticket);
+                if after_adoptions {
+                    state.adoptions.on_mark(ticket);
+                } else {
+                    state.applied_due = Some(ticket);
+                }
                 peer.wake(state);
             }
-            Frame::Applied { ticket } => {
-                let mark = peer.state.lock().mark.take_if(|(sent, _)| *sent == ticket);
-                if let Some((_, since)) = mark {
+            Frame::Applied { ticket, after_adoptions } => {
+                let mut state = peer.state.lock();
+                state.adoptions.on_answer(ticket, after_adoptions, self.now());
+                if let Some((_, since)) = state.mark.take_if(|(sent, _)| *sent == ticket) {
                     let took = self.now().since(since);
                     metrics::histogram!(names::PRESENCE_PROPAGATION).record(took);
                 }
@@ -169,6 +175,9 @@ impl Replicator {
         let (kind, relayed) = (delta.kind, delta.replica.name != peer.name);
         if !self.has_room_for(&peer.name, &log, &delta) {
             return;
+        }
+        if !relayed && has_many_adoptions(&delta) {
+            peer.state.lock().adoptions.on_many_adoptions(self.now());
         }
         let merged = self.change(shard, |tracker, diff, now| {
             tracker.set_part_margin(self.part_margin());

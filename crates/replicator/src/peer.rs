@@ -12,10 +12,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::task::AtomicWaker;
 use parking_lot::{Mutex, MutexGuard};
+use waxwing_base::slices::drop_table;
 use waxwing_base::types::{LinkEpoch, NodeName, Replica, Time};
 use waxwing_link::{Direction, LinkInfo};
 use waxwing_presence::{Answer, DeltaRequest, HandoverEntry, SHARDS, VersionEntry};
 
+use super::adoptions::AdoptionMarks;
 use super::codec::{self, Frame};
 use super::shard::{EncodedDelta, Shards};
 use super::transfer::{Transfer, TransferStep};
@@ -82,7 +84,8 @@ pub(super) struct PeerInner {
     /// A mark that the peer has not acknowledged, and since when the operations before it had
     /// waited.
     pub(super) mark: Option<(u64, Time)>,
-    marks: u64,
+    pub(super) marks: u64,
+    pub(super) adoptions: AdoptionMarks,
     last_mark: Option<Time>,
     /// The shard to continue with.
     next_shard: usize,
@@ -192,6 +195,9 @@ impl PeerInner {
     pub(super) fn start_over(&mut self) {
         let Self { out, inward, marks, .. } = *self;
         let up = self.is_up();
+        if let Some(Handover { entries, .. }) = self.handover.take() {
+            drop_table(entries.len(), entries);
+        }
         *self = Self {
             out,
             inward,
@@ -276,7 +282,10 @@ impl PeerInner {
         }
         let mut put = FrameBuffer { out, bytes: 0, bytes_max };
         if let Some(ticket) = self.applied_due.take() {
-            put.frame(Frame::Applied { ticket });
+            put.frame(Frame::Applied { ticket, after_adoptions: false });
+        }
+        if let Some(mark) = self.adoptions.take_mark(now) {
+            put.frame(mark);
         }
         if let Some((ticket, entries)) = self.adopted_due.take() {
             put.frame(Frame::Adopted { ticket, entries });
@@ -291,9 +300,26 @@ impl PeerInner {
         while let Some(((_, shard), request)) = self.requests.pop_first() {
             put.frame(Frame::DeltaRequest { shard, request });
         }
+        if self.adoptions.owes_answer() {
+            self.due = ALL_SHARDS;
+        }
         self.put_own(shards, now, &mut put);
         self.put_handover(&mut put);
-        self.put_answers(shards, now, &mut put)
+        let has_more = self.put_answers(shards, now, &mut put);
+        self.put_end_of_adoptions(shards, &mut put);
+        has_more
+    }
+
+    /// Answers the peer's mark if this node has made and sent its adoptions.
+    fn put_end_of_adoptions(&mut self, shards: &Shards, put: &mut FrameBuffer<'_>) {
+        if !self.adoptions.owes_answer() {
+            return;
+        }
+        let done = (0..SHARDS).filter(|shard| !shards.lock(*shard).tracker.is_adopting());
+        let done: ShardSet = done.fold(0, |set, shard| set | 1 << shard);
+        if let Some(answer) = self.adoptions.take_answer(done & self.sent_shards(shards)) {
+            put.frame(answer);
+        }
     }
 
     /// Appends this node's own operations in the shards that are due.
@@ -342,7 +368,7 @@ impl PeerInner {
             self.marks += 1;
             self.mark = Some((self.marks, since));
             self.last_mark = Some(now);
-            put.frame(Frame::Mark { ticket: self.marks });
+            put.frame(Frame::Mark { ticket: self.marks, after_adoptions: false });
         }
     }
 

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use waxwing_base::types::{Namespace, Topic};
-use waxwing_presence::{Change, Diff, SHARDS, VisiblePresence};
+use waxwing_presence::{Change, Diff, SHARDS, VisiblePresence, shard_of};
+use waxwing_runtime::supervise::blocking_if_large;
 
 use super::ReplicatorHandle;
 
@@ -71,7 +72,7 @@ impl Records {
         loop {
             let changes = std::mem::take(&mut *self.0.changes.lock());
             if !changes.is_empty() {
-                return changes.into_values().collect();
+                return blocking_if_large(changes.len(), || changes.into_values().collect());
             }
             self.0.changed.notified().await;
         }
@@ -82,6 +83,7 @@ impl ReplicatorHandle {
     /// The changes of records from now on. The first call decides which namespace has the records.
     pub fn records(&self, namespace: &Namespace) -> Records {
         let noted = || {
+            (0..SHARDS).for_each(|at| self.0.shards.lock(at).tracker.count_records(namespace));
             let (changes, changed) = (Mutex::default(), Notify::new());
             Arc::new(RecordChanges { namespace: namespace.clone(), changes, changed })
         };
@@ -90,12 +92,11 @@ impl ReplicatorHandle {
 
     /// The current records of all nodes.
     pub fn all_records(&self, namespace: &Namespace) -> Vec<VisiblePresence> {
-        let mut all = Vec::new();
-        for shard in 0..SHARDS {
-            let tracker = &self.0.shards.lock(shard).tracker;
-            let topics = tracker.topics().filter(|(topic, _)| topic.namespace() == namespace);
-            all.extend(topics.flat_map(|(topic, _)| tracker.snapshot(topic)));
-        }
-        all
+        let topics = self.topics();
+        blocking_if_large(topics.len(), || {
+            let topics = topics.into_iter().filter(|(topic, _)| topic.namespace() == namespace);
+            let list = |topic: &Topic| self.0.shards.lock(shard_of(topic)).tracker.snapshot(topic);
+            topics.flat_map(|(topic, _)| list(&topic)).collect()
+        })
     }
 }

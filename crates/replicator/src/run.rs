@@ -5,16 +5,26 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use waxwing_base::types::Time;
 use waxwing_presence::SHARDS;
 use waxwing_runtime::supervise::{Cancelled, LazyTicks, Shutdown, Tick};
 
 use super::Replicator;
+use super::adoptions::LEAD;
 use super::watch::Ticker;
 
 /// Deadlines in the shards may be handled this late. Lingers and orphans need no more precision.
 const CHECK_EVERY: Duration = Duration::from_millis(100);
 /// A later deadline needs no check before the next round of `LazyTicks`.
 const SOON: Duration = Duration::from_secs(1);
+
+/// When the shards need the next tick.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum NextTick {
+    AtOnce,
+    Soon,
+    Later,
+}
 
 impl Replicator {
     pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
@@ -27,18 +37,20 @@ impl Replicator {
 
     async fn follow_changes(&self) {
         let mut members = self.directory.watch();
+        self.change_all(|tracker, _, _| tracker.end_lingers_until(Time::ZERO));
         self.follow_members();
         let mut ticker = Ticker::new(self.config.diff_interval);
         let mut checks = LazyTicks::new(self.clock, CHECK_EVERY);
-        let mut has_deadlines = false;
+        let mut next_tick = NextTick::Later;
         loop {
+            let has_deadlines = next_tick != NextTick::Later;
             let check = async {
                 tokio::select! {
                     changed = members.changed() => changed.map(|()| None),
                     check = checks.tick(has_deadlines, &self.shards.new_deadline) => Ok(Some(check)),
                 }
             };
-            match self.tick_watches_during(pin!(check), &mut ticker).await {
+            match self.tick_watches_during(pin!(check), &mut ticker, next_tick).await {
                 Err(_) => return,
                 Ok(None) => self.follow_members(),
                 Ok(Some(Tick::Work)) => {}
@@ -49,7 +61,7 @@ impl Replicator {
                     self.expire_partial_transfers();
                 }
             }
-            has_deadlines = self.tick_shards().await;
+            next_tick = self.tick_shards().await;
         }
     }
 
@@ -58,11 +70,13 @@ impl Replicator {
         &self,
         mut wait: F,
         ticker: &mut Ticker,
+        mut next_tick: NextTick,
     ) -> F::Output {
         let (mut timer, mut timer_at) = (pin!(tokio::time::sleep(Duration::ZERO)), None);
         loop {
             let now = self.now();
             let next = ticker.run(&self.shards, &self.watches, now);
+            let next = if next_tick == NextTick::AtOnce { Some(now) } else { next };
             let due = async {
                 match next {
                     // A timer would round this up.
@@ -82,27 +96,32 @@ impl Replicator {
                 () = self.shards.changed.notified() => {}
                 () = due => {}
             }
-            self.tick_shards().await;
+            next_tick = self.tick_shards().await;
         }
     }
 
-    /// Handles what is due in the shards. Each lock covers a bounded amount of work, and other
-    /// tasks run in between. Returns whether a shard has a deadline within `SOON`.
-    async fn tick_shards(&self) -> bool {
-        let (mut has_deadlines, mut now) = (false, self.now());
+    /// Handles a slice of what is due in each shard. Other tasks run in between.
+    pub(super) async fn tick_shards(&self) -> NextTick {
+        let (mut next, mut now) = (NextTick::Later, self.now());
+        let mut first_linger = None;
         for shard in 0..SHARDS {
-            loop {
-                let due = self.shards.lock(shard).tracker.next_deadline();
-                if due.is_none_or(|due| due > now) {
-                    has_deadlines |= due.is_some_and(|due| due.since(now) <= SOON);
-                    break;
-                }
+            let (due, linger) = self.shards.deadlines(shard);
+            first_linger = first_linger.into_iter().chain(linger).min();
+            if due.is_some_and(|due| due <= now) {
                 self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
                 tokio::task::yield_now().await;
-                now = self.now();
+                (next, now) = (NextTick::AtOnce, self.now());
+            } else if due.into_iter().chain(linger).any(|at| at.since(now) <= SOON) {
+                next = next.min(NextTick::Soon);
             }
         }
-        has_deadlines
+        if next == NextTick::AtOnce {
+            self.continue_answers();
+        }
+        if let Some(first) = first_linger.filter(|first| first.since(now) <= LEAD) {
+            self.allow_lingers_to_end(first, now);
+        }
+        next
     }
 
     /// Drops requests without an answer. They can be repeated, and do not count as repairs in

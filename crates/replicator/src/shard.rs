@@ -12,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use metrics::Counter;
 use parking_lot::{Mutex, MutexGuard, RwLock};
+use waxwing_base::shrink::{shrink_list, shrink_map};
 use waxwing_base::types::{Namespace, NodeName, Replica, Time, Topic};
 use waxwing_presence::{
     Change, Count, Diff, Recipients, Report, SHARDS, Tracker, Urgency, shard_of,
@@ -141,6 +142,12 @@ impl Shards {
         self.own[shard].load(Ordering::Acquire)
     }
 
+    /// When the shard needs a tick, and its first linger that waits for adoptions.
+    pub(super) fn deadlines(&self, shard: usize) -> (Option<Time>, Option<Time>) {
+        let tracker = &self.lock(shard).tracker;
+        (tracker.next_deadline(), tracker.waiting_linger())
+    }
+
     /// Changes a shard. There is no other way to change one. If this node has new operations, also
     /// returns the peers that need them at once.
     pub(super) fn change<R>(
@@ -151,9 +158,11 @@ impl Shards {
     ) -> (R, Option<Recipients>) {
         let mut diff = Diff::new();
         let mut guard = self.shards[shard].lock();
-        let deadline = guard.tracker.next_deadline();
+        let first_deadline =
+            |it: &Tracker| it.next_deadline().into_iter().chain(it.waiting_linger()).min();
+        let deadline = first_deadline(&guard.tracker);
         let result = act(&mut guard.tracker, &mut diff);
-        if guard.tracker.next_deadline().is_some_and(|new| deadline.is_none_or(|old| new < old)) {
+        if first_deadline(&guard.tracker).is_some_and(|new| deadline.is_none_or(|old| new < old)) {
             self.new_deadline.notify_one();
         }
         let own = guard.tracker.own_counter();
@@ -265,7 +274,10 @@ impl Shards {
     }
 
     pub(super) fn unwatch(&self, topic: &Topic) {
-        self.shards[shard_of(topic)].lock().watched.remove(topic);
+        let mut shard = self.shards[shard_of(topic)].lock();
+        shard.watched.remove(topic);
+        shrink_map(&mut shard.watched);
+        shrink_list(&mut shard.to_tick);
     }
 
     pub(super) fn take_to_tick(&self, into: &mut Vec<Topic>) {
@@ -323,11 +335,8 @@ impl Shards {
     /// Number of records of each node that is down.
     pub(super) fn orphaned_records(&self) -> BTreeMap<NodeName, u64> {
         let mut all: BTreeMap<NodeName, u64> = BTreeMap::new();
-        let Some(records) = self.records.get().filter(|_| self.record_count() > 0) else {
-            return all;
-        };
-        for shard in &self.shards {
-            for (node, claims) in shard.lock().tracker.orphans_in(records.namespace()) {
+        for shard in self.shards.iter().filter(|_| self.records.get().is_some()) {
+            for (node, claims) in shard.lock().tracker.orphaned_records() {
                 *all.entry(node.clone()).or_default() += claims as u64;
             }
         }
@@ -349,11 +358,10 @@ impl Shards {
     pub(super) fn report(&self) -> Report {
         let mut all = Report::default();
         for shard in &self.shards {
-            let Report { presences, keys, topics, orphaned, waiting, claims, own } =
+            let Report { presences, keys, orphaned, waiting, claims, own } =
                 shard.lock().tracker.report();
             all.presences += presences;
             all.keys += keys;
-            all.topics += topics;
             all.orphaned += orphaned;
             all.waiting += waiting;
             all.claims += claims;

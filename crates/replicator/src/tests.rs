@@ -1,5 +1,6 @@
 //! Tests of shards, peers, watches and the codec, without a network.
 
+mod adoptions;
 mod frames;
 mod nodes;
 mod records;

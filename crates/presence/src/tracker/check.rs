@@ -65,7 +65,9 @@ impl Tracker {
             claims += slots.len();
             let settled = slots.iter().filter(|slot| slot.state != ClaimState::Withdrawn);
             let digest = settled.fold(0, |sum, slot| sum ^ super::hash_of_counter(slot.counter));
+            let shown = slots.iter().filter(|slot| slot.state != ClaimState::Hidden);
             if digest != known.digest
+                || shown.filter(|slot| self.is_record(slot.presence)).count() != known.records
                 || slots.iter().filter(|slot| slot.state == ClaimState::Hidden).count()
                     != known.hidden
                 || slots.iter().any(|slot| slot.replica != id)

@@ -9,6 +9,7 @@ use super::super::replica::{ADOPTION_TRAVELS, ReplicaStatus};
 use super::super::sessions::SessionState;
 use super::super::timers::Due;
 use super::super::{Diff, Fields, HandoverEntry, Tracker};
+use super::work::TURN;
 use crate::ids::SlotId;
 
 /// Time for which this node would have held a session that is handed over.
@@ -19,28 +20,49 @@ enum HoldPeriod {
     Until(Time),
 }
 
+/// The progress of `Tracker::hand_over_slice` in one shard.
+#[derive(Debug, Default)]
+pub struct HandoverScan {
+    /// The counter of the last claim that was visited.
+    after: u64,
+    /// For each session, the time for which this node would have held it.
+    held: HashMap<SessionId, HoldPeriod>,
+}
+
 impl Tracker {
-    /// All presences of this node's sessions, for another node to adopt. The sessions count as
-    /// moved from then on.
-    ///
-    /// `lingering` has the sessions without an attachment, and the time when each ends. Time that
-    /// has passed is not granted again.
-    pub fn hand_over(
+    /// All slices of `hand_over_slice`.
+    #[cfg(test)]
+    pub(crate) fn hand_over(
         &mut self,
         lingering: &HashMap<SessionId, Time>,
         now: Time,
     ) -> Vec<HandoverEntry> {
+        let mut scan = HandoverScan::default();
+        std::iter::from_fn(|| self.hand_over_slice(&mut scan, lingering, now)).flatten().collect()
+    }
+
+    /// The next presences of this node's sessions, for another node to adopt. The sessions count as
+    /// moved from then on. `None` after the last slice.
+    ///
+    /// `lingering` has the sessions without an attachment, and the time when each ends. Time that
+    /// has passed before `now` is not granted again.
+    pub fn hand_over_slice(
+        &mut self,
+        scan: &mut HandoverScan,
+        lingering: &HashMap<SessionId, Time>,
+        now: Time,
+    ) -> Option<Vec<HandoverEntry>> {
+        let slots = self.next_of(self.me, scan.after, TURN);
+        scan.after = self.set.slots[*slots.last()?].counter;
         let mut entries = Vec::new();
-        // For each session, the time for which this node would have held it.
-        let mut held: HashMap<SessionId, HoldPeriod> = HashMap::new();
-        for slot in self.replicas[self.me].dots.iter() {
+        for slot in slots {
             let slot = &self.set.slots[slot];
             let session = slot.claim.session();
             let Some(known) = self.sessions.get_mut(session) else { continue };
             if known.state == SessionState::Ended {
                 continue;
             }
-            let held = *held.entry(session).or_insert_with(|| match known.state {
+            let held = *scan.held.entry(session).or_insert_with(|| match known.state {
                 SessionState::Moved { since } => HoldPeriod::Since(since),
                 _ => known
                     .expires
@@ -50,7 +72,7 @@ impl Tracker {
             if !matches!(known.state, SessionState::Moved { .. }) {
                 known.state = SessionState::Moved { since: now };
                 known.expires = None;
-                self.timers.set(now + ADOPTION_TRAVELS, Due::Session(session));
+                self.lingers.set(now + ADOPTION_TRAVELS, Due::Session(session));
             }
             let (topic, claim) = (self.set.topic(slot.presence).clone(), slot.claim.clone());
             let until = match held {
@@ -59,13 +81,14 @@ impl Tracker {
             };
             entries.push(HandoverEntry { topic, remaining: until.since(now), claim });
         }
-        entries
+        Some(entries)
     }
 
     /// Adopts presences that another node hands over.
     pub fn adopt(&mut self, entries: Vec<HandoverEntry>, now: Time, diff: &mut Diff) {
         for HandoverEntry { topic, claim, remaining } in entries {
             let session = claim.session();
+            let before = self.sessions.get(session).and_then(|known| known.expires);
             self.sessions.hold(session, claim.epoch(), claim.linger(), now + remaining);
             let Some(known) = self.sessions.get(session) else { continue };
             let (epoch, linger) = match known.state {
@@ -73,8 +96,8 @@ impl Tracker {
                 SessionState::Held => (claim.epoch(), claim.linger()),
                 SessionState::Moved { .. } | SessionState::Ended => continue,
             };
-            if let Some(until) = known.expires {
-                self.timers.set(until, Due::Session(session));
+            if let Some(until) = known.expires.filter(|until| Some(*until) != before) {
+                self.lingers.set(until, Due::Session(session));
             }
             let presence = self.set.presence(&topic, &claim, None);
             let shows = self.order().best(visible(&self.set, presence));

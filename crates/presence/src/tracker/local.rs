@@ -282,7 +282,8 @@ impl Tracker {
             self.timers.set(now + IDLE_KEPT, Due::Session(owner.session));
             if has_claims {
                 self.work.push_back(Work::Adopt { session: owner.session });
-                self.proceed(now, diff);
+                // The caller attaches the session in all shards.
+                self.proceed_with(TURN / SHARDS, now, diff);
             }
         }
     }
@@ -300,7 +301,7 @@ impl Tracker {
         if known.holds == 0 {
             self.sessions.remove(session);
         } else {
-            self.timers.set(now + ADOPTION_TRAVELS, Due::Session(session));
+            self.lingers.set(now + ADOPTION_TRAVELS, Due::Session(session));
         }
     }
 

@@ -138,7 +138,8 @@ impl Tracker {
             self.take(old);
         }
         if self.replicas[id].status != ReplicaStatus::Up {
-            self.review(slot, now);
+            // A claim whose linger is over must not begin to show.
+            self.review_at(slot, now, now);
         }
         true
     }

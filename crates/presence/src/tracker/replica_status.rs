@@ -227,6 +227,11 @@ impl Tracker {
     /// Checks whether a claim must be hidden, shown or removed, and sets the deadline for the next
     /// check.
     pub(super) fn review(&mut self, id: SlotId, now: Time) {
+        self.review_at(id, self.linger_time(now), now);
+    }
+
+    /// Like `review`. A visible claim stays if its linger ends after `linger_time`.
+    pub(super) fn review_at(&mut self, id: SlotId, linger_time: Time, now: Time) {
         let Some(slot) = self.set.slots.get(id) else { return };
         let (linger, replica) = (slot.claim.linger(), slot.replica);
         if let Some(wait) = self.waiting.get(id) {
@@ -254,16 +259,19 @@ impl Tracker {
         // A node that is down can't withdraw the claim.
         let from = if slot.abandoned { from.map(|from| from.min(now)) } else { from };
         let is_hidden = slot.state == ClaimState::Hidden;
-        let hide = from.is_some_and(|from| from <= now) || is_hidden && known.returning.is_some();
+        let may_be_adopted = !is_hidden && !slot.abandoned && known.seen_up && !linger.is_zero();
+        let time = if may_be_adopted { linger_time } else { now };
+        let hide = from.is_some_and(|from| from <= time) || is_hidden && known.returning.is_some();
         if hide != is_hidden {
             self.touch(slot.presence);
             self.change_state(id, if hide { ClaimEvent::Hide } else { ClaimEvent::Show });
         }
-        if let Some(from) = from.filter(|from| *from > now)
+        if let Some(from) = from.filter(|from| *from > time)
             && !self.set.slots[id].timed
         {
             self.set.slots[id].timed = true;
-            self.timers.set(from, Due::Claim(id));
+            let timers = if may_be_adopted { &mut self.lingers } else { &mut self.timers };
+            timers.set(from, Due::Claim(id));
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Deadlines, and work that is too much for one call. A call handles about 1,000 claims, so that
 //! the shard is not locked for long.
 
+use waxwing_base::shrink::shrink_queue;
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::{SessionId, Time};
 
 use super::super::claim_state::ClaimState;
@@ -12,7 +14,7 @@ use super::super::{Diff, Owner, Tracker};
 use crate::ids::{PresenceId, ReplicaId, SlotId};
 
 /// Number of claims that one call handles.
-pub(super) const TURN: usize = 1_000;
+pub(super) const TURN: usize = SLICE;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Work {
@@ -33,8 +35,11 @@ impl Tracker {
     /// Does the work that is due. Call it when `next_deadline` has passed, and repeat the call
     /// while it has.
     pub fn tick(&mut self, now: Time, diff: &mut Diff) {
-        for _ in 0..TURN {
-            let Some(due) = self.timers.pop(now) else { break };
+        let (mut visited, linger_time) = (0, self.linger_time(now));
+        while visited < TURN {
+            let due = self.timers.pop(now).or_else(|| self.lingers.pop(linger_time));
+            let Some(due) = due else { break };
+            visited += 1;
             match due {
                 Due::Claim(slot) => {
                     if let Some(slot) = self.set.slots.get_mut(slot) {
@@ -42,7 +47,7 @@ impl Tracker {
                     }
                     self.review(slot, now);
                 }
-                Due::Session(session) => self.review_session(session, now),
+                Due::Session(session) => visited += self.review_session(session, now),
                 Due::Replica(replica) => {
                     self.forget_if_gone(replica, now);
                     self.show_returned(replica, Some(now));
@@ -55,7 +60,11 @@ impl Tracker {
 
     /// Returns `Time::ZERO` if there is work left.
     pub fn next_deadline(&self) -> Option<Time> {
-        if self.work.is_empty() { self.timers.next() } else { Some(Time::ZERO) }
+        if !self.work.is_empty() {
+            return Some(Time::ZERO);
+        }
+        let linger = self.lingers.next().filter(|at| self.linger_time(*at) == *at);
+        self.timers.next().into_iter().chain(linger).min()
     }
 
     /// Does the work of one call, and settles the touched presences.
@@ -67,10 +76,14 @@ impl Tracker {
     pub(super) fn proceed_with(&mut self, mut left: usize, now: Time, diff: &mut Diff) {
         while left > 0 {
             let Some(work) = self.work.pop_front() else { break };
-            if let Some(rest) = self.run_work(work, &mut left, now) {
-                self.work.push_back(rest);
+            let before = left;
+            match self.run_work(work, &mut left, now) {
+                Some(rest) => self.work.push_back(rest),
+                // Finding that nothing is left is work too.
+                None => left = left.min(before - 1),
             }
         }
+        shrink_queue(&mut self.work);
         self.settle(now, diff);
     }
 
@@ -123,10 +136,10 @@ impl Tracker {
                 (!own.is_empty()).then_some(work)
             }
             Work::Adopt { session } => {
-                let epoch = self.sessions.attached(session)?;
-                let linger = self.sessions.get(session)?.linger;
-                let owner = Owner { session, epoch, linger };
-                let presences = self.to_adopt(&owner, now, *left);
+                let known = self.sessions.get(session)?;
+                let SessionState::Attached { since } = known.state else { return None };
+                let owner = Owner { session, epoch: known.epoch, linger: known.linger };
+                let presences = self.to_adopt(&owner, since, *left);
                 *left -= presences.len();
                 for presence in &presences {
                     self.claim_for(*presence, &owner, now);
@@ -153,7 +166,7 @@ impl Tracker {
     }
 
     /// Visible presences of a session that its latest attachment doesn't have on this node yet.
-    fn to_adopt(&self, owner: &Owner, now: Time, most: usize) -> Vec<PresenceId> {
+    fn to_adopt(&self, owner: &Owner, attached: Time, most: usize) -> Vec<PresenceId> {
         let order = self.order();
         let mut found: Vec<PresenceId> = self
             .set
@@ -169,7 +182,7 @@ impl Tracker {
                     && winner.claim.epoch() <= owner.epoch
                     && !(winner.replica == self.me && winner.claim.epoch() == owner.epoch)
                     && winner.state != ClaimState::Withdrawn
-                    && until.is_none_or(|until| now < until)
+                    && until.is_none_or(|until| attached < until)
             })
             .map(|(_, slot)| slot.presence)
             .take(most)
@@ -186,45 +199,44 @@ impl Tracker {
         self.copy_claim(presence, like, owner, now);
     }
 
-    fn review_session(&mut self, session: SessionId, now: Time) {
-        let Some(known) = self.sessions.get_mut(session) else { return };
-        if known.expires.is_some_and(|at| at <= now) {
-            if known.holds == 0 {
-                self.sessions.remove(session);
-            } else {
+    /// Returns the number of claims that it has visited.
+    fn review_session(&mut self, session: SessionId, now: Time) -> usize {
+        let linger_time = self.linger_time(now);
+        let Some(known) = self.sessions.get_mut(session) else { return 0 };
+        match (known.expires.filter(|at| *at <= now), known.state) {
+            (Some(_), _) if known.holds == 0 => self.sessions.remove(session),
+            (Some(at), SessionState::Held) if at > linger_time => {
+                self.lingers.set(at, Due::Session(session));
+            }
+            (Some(_), _) => {
                 known.state = SessionState::Ended;
                 self.work.push_back(Work::End { session });
             }
-            return;
-        }
-        match known.state {
-            SessionState::Attached { since } => {
+            (None, SessionState::Attached { since }) => {
                 if known.holds == 0 && now.since(since) >= IDLE_KEPT {
                     self.sessions.remove(session);
                 }
             }
-            SessionState::Moved { since } => {
-                let own = self.set.owned_by(session);
-                let own = own.filter(|(_, slot)| self.can_end(slot));
-                let until = |slot: &super::Slot| Self::moved_until(since, slot.claim.linger());
-                let own: Vec<(Time, SlotId)> = own.map(|(id, slot)| (until(slot), id)).collect();
-                for (_, slot) in own.iter().filter(|(until, _)| *until <= now).take(TURN) {
-                    self.end(*slot, now);
-                }
-                let rest =
-                    own.iter().filter(|(until, _)| *until > now).map(|(until, _)| *until).min();
-                // More claims were due than one call handles, so continue at once.
-                let rest = if own.iter().filter(|(until, _)| *until <= now).count() > TURN {
-                    Some(now)
-                } else {
-                    rest
-                };
-                if let Some(at) = rest {
-                    self.timers.set(at, Due::Session(session));
-                }
-            }
-            SessionState::Held | SessionState::Ended => (),
+            (None, SessionState::Moved { since }) => return self.end_moved(session, since, now),
+            (None, SessionState::Held | SessionState::Ended) => (),
         }
+        0
+    }
+
+    /// Ends the claims of a moved session whose linger is over. Returns the number of its claims.
+    fn end_moved(&mut self, session: SessionId, since: Time, now: Time) -> usize {
+        let own = self.set.owned_by(session).filter(|(_, slot)| self.can_end(slot));
+        let until = |slot: &super::Slot| Self::moved_until(since, slot.claim.linger());
+        let (due, later): (Vec<_>, Vec<_>) = own
+            .map(|(id, slot)| (until(slot), id))
+            .partition(|(until, _)| *until <= self.linger_time(now));
+        for (_, slot) in due.iter().take(TURN) {
+            self.end(*slot, now);
+        }
+        if let Some((at, _)) = due.iter().skip(TURN).chain(&later).min() {
+            self.lingers.set(*at, Due::Session(session));
+        }
+        due.len() + later.len()
     }
 
     fn housekeeping(&mut self, now: Time) {

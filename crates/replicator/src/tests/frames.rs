@@ -110,8 +110,8 @@ fn frames_decode_after_encoding() {
             last: true,
         },
         Frame::Adopted { ticket: 1, entries: 2 },
-        Frame::Mark { ticket: 3 },
-        Frame::Applied { ticket: 3 },
+        Frame::Mark { ticket: 3, after_adoptions: true },
+        Frame::Applied { ticket: 3, after_adoptions: true },
     ];
     for frame in frames {
         assert_eq!(codec::decode(codec::encode(frame.clone()), &hasher()), Ok(frame));
@@ -125,7 +125,7 @@ fn handover_is_acknowledged_after_many_marks() {
     cluster.settle(|_, _| false);
     let give = |frame| cluster.give("a", "b", codec::encode(frame)).expect("the link stays up");
     for ticket in 1..=2_000 {
-        give(Frame::Mark { ticket });
+        give(Frame::Mark { ticket, after_adoptions: false });
     }
     let remaining = Duration::from_secs(5);
     let entry = HandoverEntry { topic: topic("room"), claim: claim("ann", b"{}"), remaining };
@@ -134,7 +134,10 @@ fn handover_is_acknowledged_after_many_marks() {
     let frames = cluster.take("b", "a");
     let frames: Vec<_> =
         frames.into_iter().map(|frame| codec::decode(frame, &hasher()).expect("a frame")).collect();
-    assert!(frames.contains(&Frame::Applied { ticket: 2_000 }), "{frames:?}");
+    assert!(
+        frames.contains(&Frame::Applied { ticket: 2_000, after_adoptions: false }),
+        "{frames:?}"
+    );
     assert!(frames.contains(&Frame::Adopted { ticket: 7, entries: 2 }), "{frames:?}");
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use foldhash::HashMap;
+use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Time, Topic};
 
 use super::{Next, Watches};
@@ -12,6 +13,8 @@ use crate::shard::Shards;
 
 /// Lower limit, so that constant ticks still let other tasks run.
 const INTERVAL_MIN: Duration = Duration::from_millis(1);
+/// Limit for the topics of one run.
+const TOPICS_MAX: usize = 250;
 
 #[derive(Debug)]
 pub(crate) struct Ticker {
@@ -47,9 +50,17 @@ impl Ticker {
         for topic in changed.drain(..) {
             self.schedule(topic, now, true);
         }
+        changed.shrink_to(TOPICS_MAX);
         self.changed = changed;
         self.scanning.retain(|topic| watches.scan_chunk(shards, topic));
-        while let Some(topic) = self.pop(now) {
+        for _ in 0..TOPICS_MAX {
+            let Some(first) = self.due.first_entry().filter(|it| it.key().0 <= now) else { break };
+            let topic = first.remove();
+            if self.is_wanted.remove(&topic) != Some(true) {
+                // The topic was quiet for an interval.
+                shrink_map(&mut self.is_wanted);
+                continue;
+            }
             let Next { waits, copies } = watches.tick(shards, &topic);
             if copies && !self.scanning.contains(&topic) {
                 self.scanning.push(topic.clone());
@@ -64,16 +75,6 @@ impl Ticker {
         if self.is_wanted.insert(topic.clone(), is_wanted).is_none() {
             self.next += 1;
             self.due.insert((at, self.next), topic);
-        }
-    }
-
-    /// Returns a topic whose tick is due. Removes topics that were quiet for an interval.
-    fn pop(&mut self, now: Time) -> Option<Topic> {
-        loop {
-            let topic = self.due.first_entry().filter(|first| first.key().0 <= now)?.remove();
-            if self.is_wanted.remove(&topic) == Some(true) {
-                return Some(topic);
-            }
         }
     }
 }

@@ -1,0 +1,142 @@
+//! Lets a linger end only when no node is adopting its presences.
+//!
+//! Shortly before a linger ends, this node sends each linked peer a mark. The peer answers when it
+//! has made and sent the adoptions that it has begun. A peer without a link delays nothing, so the
+//! presences still end if their new node dies.
+
+use std::time::Duration;
+
+use waxwing_base::types::Time;
+use waxwing_presence::{Delta, SHARDS};
+
+use super::Replicator;
+use super::codec::Frame;
+use super::peer::{ALL_SHARDS, ShardSet};
+
+/// An answer lets the lingers end that are due up to this long after its mark. So it usually
+/// arrives before they are due.
+pub(super) const LEAD: Duration = Duration::from_millis(300);
+/// Version 0.6.0 can drop the answer to a mark when it receives the next one.
+const REPEAT_AFTER: Duration = Duration::from_secs(1);
+/// Version 0.6.0 answers at once. It counts as adopting for this long after it has sent a delta
+/// with `MANY` adoptions.
+const OLD_PEER_ADOPTS: Duration = Duration::from_millis(800);
+const MANY: usize = 50;
+
+/// The marks about adoptions between this node and one peer.
+#[derive(Debug, Default)]
+pub(super) struct AdoptionMarks {
+    /// This node has the adoptions that the peer had begun before this time.
+    known_until: Time,
+    open: Option<OpenMark>,
+    /// When the peer last sent many adoptions.
+    last_adopted: Option<Time>,
+    /// The ticket of the peer's last mark, and the shards whose adoptions it still lacks.
+    owed: Option<(u64, ShardSet)>,
+}
+
+/// A mark of this node without an answer.
+#[derive(Debug)]
+struct OpenMark {
+    ticket: u64,
+    since: Time,
+    sent: Option<Time>,
+}
+
+impl AdoptionMarks {
+    /// Returns whether the link has a mark to send.
+    fn request(&mut self, new_ticket: impl FnOnce() -> u64, now: Time) -> bool {
+        let open = (self.open).get_or_insert_with(|| OpenMark {
+            ticket: new_ticket(),
+            since: now,
+            sent: None,
+        });
+        open.sent = open.sent.filter(|sent| now.since(*sent) < REPEAT_AFTER);
+        open.sent.is_none()
+    }
+
+    pub(super) fn take_mark(&mut self, now: Time) -> Option<Frame> {
+        let open = self.open.as_mut().filter(|open| open.sent.is_none())?;
+        open.sent = Some(now);
+        Some(Frame::Mark { ticket: open.ticket, after_adoptions: true })
+    }
+
+    pub(super) fn on_mark(&mut self, ticket: u64) {
+        self.owed = self.owed.filter(|(owed, _)| *owed == ticket).or(Some((ticket, ALL_SHARDS)));
+    }
+
+    pub(super) const fn owes_answer(&self) -> bool {
+        self.owed.is_some()
+    }
+
+    /// The answer to the peer's mark, once each shard has been `finished` at some call.
+    pub(super) fn take_answer(&mut self, finished: ShardSet) -> Option<Frame> {
+        let (ticket, _) = self.owed.take_if(|(_, lacking)| {
+            *lacking &= !finished;
+            *lacking == 0
+        })?;
+        Some(Frame::Applied { ticket, after_adoptions: true })
+    }
+
+    pub(super) fn on_answer(&mut self, ticket: u64, after_adoptions: bool, now: Time) {
+        let Some(open) = self.open.take_if(|open| open.ticket == ticket) else { return };
+        if after_adoptions || self.last_adopted.is_none_or(|at| now.since(at) >= OLD_PEER_ADOPTS) {
+            self.known_until = open.since;
+        }
+    }
+
+    pub(super) fn on_many_adoptions(&mut self, now: Time) {
+        self.last_adopted = Some(now);
+    }
+}
+
+pub(super) fn has_many_adoptions(delta: &Delta) -> bool {
+    let mut adopted = delta.adds.iter().filter(|entry| entry.claim.is_adopted());
+    delta.adds.len() >= MANY && adopted.nth(MANY - 1).is_some()
+}
+
+impl Replicator {
+    /// The time up to which this node has all adoptions of its linked peers. Sends a mark to each
+    /// peer that has not reached `wanted`.
+    pub(super) fn adoptions_known_until(&self, wanted: Time, now: Time) -> Time {
+        let mut until = now;
+        for peer in self.peers().iter() {
+            let mut guard = peer.state.lock();
+            if !guard.is_up() {
+                continue;
+            }
+            let state = &mut *guard;
+            until = until.min(state.adoptions.known_until);
+            let new_ticket = || {
+                state.marks += 1;
+                state.marks
+            };
+            if state.adoptions.known_until < wanted && state.adoptions.request(new_ticket, now) {
+                peer.wake(guard);
+            }
+        }
+        until
+    }
+
+    /// Lets lingers end as far as the peers have answered. Call it if one is due within `LEAD`.
+    pub(super) fn allow_lingers_to_end(&self, first: Time, now: Time) {
+        let wanted = Time::from_micros(first.as_micros().saturating_sub(LEAD.as_micros() as u64));
+        let until = self.adoptions_known_until(wanted, now) + LEAD;
+        for shard in 0..SHARDS {
+            let tracker = &mut self.shards.lock(shard).tracker;
+            if tracker.waiting_linger().is_some() && !tracker.is_adopting() {
+                tracker.end_lingers_until(until);
+            }
+        }
+    }
+
+    /// Wakes the links to the peers that wait for this node's adoptions.
+    pub(super) fn continue_answers(&self) {
+        for peer in self.peers().iter() {
+            let state = peer.state.lock();
+            if state.adoptions.owes_answer() {
+                peer.wake(state);
+            }
+        }
+    }
+}
