@@ -69,7 +69,10 @@ impl HistoryService {
     /// Deletes from the logs of this node.
     pub(super) async fn delete_here(&self, deletion: Deletion, stamp: Stamp) -> Reply {
         let (logs, key) = self.begin_deletion(deletion, stamp);
-        self.finish_passes().await;
+        let is_running = || logs.iter().any(|(_, count)| !count.is_final());
+        while is_running() && self.registry.history().continue_passes() {
+            tokio::task::yield_now().await;
+        }
         let logs = Vec::from_iter(logs.iter().map(|(start, count)| (*start, count.get())));
         let messages = logs.last().map_or(0, |(_, of_own_log)| *of_own_log);
         Reply::Delete { messages, logs, key }

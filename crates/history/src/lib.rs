@@ -244,7 +244,8 @@ impl HistoryService {
         let next = if self.links().has_published() { self.registry.next_number() } else { 1 };
         let rules = Arc::new(rules);
         self.storing.set_rules(&rules);
-        let former = history.rules.write().replace(rules, next);
+        let former = history.rules.write().replace(rules.clone(), next);
+        self.registry.note_rules(rules.differences(&former).as_deref());
         self.apply_rules(&former);
     }
 

@@ -1,9 +1,10 @@
 //! Lets a linger end only when no node is adopting its presences.
 //!
-//! Shortly before a linger ends, this node sends each linked peer a mark. The peer answers when it
-//! has made and sent the adoptions that it has begun. A peer without a link delays nothing, so the
-//! presences still end if their new node dies.
+//! Shortly before a linger ends, this node sends each linked peer a mark, after its own
+//! claims. The peer answers when it has made and sent the adoptions that it has begun. A peer without
+//! a link delays nothing, so the presences still end if their new node dies.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use waxwing_base::types::Time;
@@ -11,7 +12,7 @@ use waxwing_presence::{Delta, SHARDS};
 
 use super::Replicator;
 use super::codec::Frame;
-use super::peer::{ALL_SHARDS, ShardSet};
+use super::shard::Shards;
 
 /// An answer lets the lingers end that are due up to this long after its mark. So it usually
 /// arrives before they are due.
@@ -31,8 +32,8 @@ pub(super) struct AdoptionMarks {
     open: Option<OpenMark>,
     /// When the peer last sent many adoptions.
     last_adopted: Option<Time>,
-    /// The ticket of the peer's last mark, and the shards whose adoptions it still lacks.
-    owed: Option<(u64, ShardSet)>,
+    /// The ticket of the peer's last mark, and what precedes the answer.
+    owed: Option<(u64, Backlog)>,
 }
 
 /// A mark of this node without an answer.
@@ -41,41 +42,64 @@ struct OpenMark {
     ticket: u64,
     since: Time,
     sent: Option<Time>,
+    backlog: Backlog,
+}
+
+/// This node's last operation in each shard that a frame must follow. `None` while the shard is
+/// adopting.
+#[derive(Debug, Default)]
+struct Backlog([Option<u64>; SHARDS]);
+
+/// The last operation in each shard that this node has sent to the peer, if that is known.
+pub(super) type Sent = [Option<u64>; SHARDS];
+
+impl Backlog {
+    fn is_sent(&mut self, shards: &Shards, sent: &Sent) -> bool {
+        for (shard, last) in self.0.iter_mut().enumerate().filter(|(_, last)| last.is_none()) {
+            let tracker = &shards.lock(shard).tracker;
+            *last = (!tracker.is_adopting()).then(|| tracker.own_counter());
+        }
+        self.0.iter().zip(sent).all(|(last, sent)| last.is_some() && last <= sent)
+    }
 }
 
 impl AdoptionMarks {
     /// Returns whether the link has a mark to send.
     fn request(&mut self, new_ticket: impl FnOnce() -> u64, now: Time) -> bool {
-        let open = (self.open).get_or_insert_with(|| OpenMark {
+        let open = self.open.get_or_insert_with(|| OpenMark {
             ticket: new_ticket(),
             since: now,
             sent: None,
+            backlog: Backlog::default(),
         });
         open.sent = open.sent.filter(|sent| now.since(*sent) < REPEAT_AFTER);
         open.sent.is_none()
     }
 
-    pub(super) fn take_mark(&mut self, now: Time) -> Option<Frame> {
-        let open = self.open.as_mut().filter(|open| open.sent.is_none())?;
-        open.sent = Some(now);
-        Some(Frame::Mark { ticket: open.ticket, after_adoptions: true })
-    }
-
     pub(super) fn on_mark(&mut self, ticket: u64) {
-        self.owed = self.owed.filter(|(owed, _)| *owed == ticket).or(Some((ticket, ALL_SHARDS)));
+        if self.owed.as_ref().is_none_or(|(owed, _)| *owed != ticket) {
+            self.owed = Some((ticket, Backlog::default()));
+        }
     }
 
-    pub(super) const fn owes_answer(&self) -> bool {
-        self.owed.is_some()
+    /// Whether a mark or an answer waits to be sent.
+    pub(super) fn has_frames(&self) -> bool {
+        self.owed.is_some() || self.open.as_ref().is_some_and(|open| open.sent.is_none())
     }
 
-    /// The answer to the peer's mark, once each shard has been `finished` at some call.
-    pub(super) fn take_answer(&mut self, finished: ShardSet) -> Option<Frame> {
-        let (ticket, _) = self.owed.take_if(|(_, lacking)| {
-            *lacking &= !finished;
-            *lacking == 0
-        })?;
-        Some(Frame::Applied { ticket, after_adoptions: true })
+    /// The mark and the answer, each if its backlog is sent.
+    pub(super) fn take_frames(&mut self, shards: &Shards, sent: &Sent, now: Time) -> Vec<Frame> {
+        let mut frames = Vec::new();
+        if let Some(open) = self.open.as_mut().filter(|open| open.sent.is_none())
+            && open.backlog.is_sent(shards, sent)
+        {
+            open.sent = Some(now);
+            frames.push(Frame::Mark { ticket: open.ticket, after_adoptions: true });
+        }
+        if let Some((ticket, _)) = self.owed.take_if(|(_, backlog)| backlog.is_sent(shards, sent)) {
+            frames.push(Frame::Applied { ticket, after_adoptions: true });
+        }
+        frames
     }
 
     pub(super) fn on_answer(&mut self, ticket: u64, after_adoptions: bool, now: Time) {
@@ -132,9 +156,13 @@ impl Replicator {
 
     /// Wakes the links to the peers that wait for this node's adoptions.
     pub(super) fn continue_answers(&self) {
+        if !self.owes_answers.swap(false, Ordering::Relaxed) {
+            return;
+        }
         for peer in self.peers().iter() {
             let state = peer.state.lock();
-            if state.adoptions.owes_answer() {
+            if state.adoptions.owed.is_some() {
+                self.owes_answers.store(true, Ordering::Relaxed);
                 peer.wake(state);
             }
         }

@@ -120,6 +120,8 @@ pub struct Replicator {
     has_postponed: Notify,
     recent_operations: Mutex<RecentOperations>,
     is_draining: AtomicBool,
+    /// A peer may be waiting for the answer to a mark about adoptions.
+    owes_answers: AtomicBool,
     statuses: Mutex<ReplicaStatuses>,
     /// See `note_unlinked`.
     unlinked: RwLock<Arc<[Replica]>>,
@@ -184,6 +186,7 @@ impl Replicator {
             has_postponed: Notify::new(),
             recent_operations: Mutex::default(),
             is_draining: AtomicBool::new(false),
+            owes_answers: AtomicBool::new(false),
             statuses: Mutex::default(),
             unlinked: RwLock::default(),
             deltas_in_flight: Mutex::default(),

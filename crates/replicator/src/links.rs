@@ -1,6 +1,7 @@
 //! Handles the presence frames that links receive. The links' own tasks call this module.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -89,6 +90,7 @@ impl StateHandler for Replicator {
                 let mut state = peer.state.lock();
                 if after_adoptions {
                     state.adoptions.on_mark(ticket);
+                    self.owes_answers.store(true, Ordering::Relaxed);
                 } else {
                     state.applied_due = Some(ticket);
                 }

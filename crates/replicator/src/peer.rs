@@ -181,8 +181,11 @@ impl PeerInner {
 
     /// Whether this node has sent its log of a shard up to this counter, including a full state.
     pub(super) fn has_sent(&self, shard: usize, counter: u64) -> bool {
-        self.cursors[shard] == Some(counter)
-            && self.transfer.as_ref().is_none_or(|transfer| transfer.log.1 != shard)
+        self.sent_upto(shard) == Some(counter)
+    }
+
+    fn sent_upto(&self, shard: usize) -> Option<u64> {
+        self.cursors[shard].filter(|_| self.transfer.as_ref().is_none_or(|it| it.log.1 != shard))
     }
 
     /// The shards in which this node has sent all its operations.
@@ -284,9 +287,6 @@ impl PeerInner {
         if let Some(ticket) = self.applied_due.take() {
             put.frame(Frame::Applied { ticket, after_adoptions: false });
         }
-        if let Some(mark) = self.adoptions.take_mark(now) {
-            put.frame(mark);
-        }
         if let Some((ticket, entries)) = self.adopted_due.take() {
             put.frame(Frame::Adopted { ticket, entries });
         }
@@ -300,26 +300,18 @@ impl PeerInner {
         while let Some(((_, shard), request)) = self.requests.pop_first() {
             put.frame(Frame::DeltaRequest { shard, request });
         }
-        if self.adoptions.owes_answer() {
+        let has_marks = self.adoptions.has_frames();
+        if has_marks {
             self.due = ALL_SHARDS;
         }
         self.put_own(shards, now, &mut put);
         self.put_handover(&mut put);
         let has_more = self.put_answers(shards, now, &mut put);
-        self.put_end_of_adoptions(shards, &mut put);
+        if has_marks {
+            let sent = std::array::from_fn(|shard| self.sent_upto(shard));
+            self.adoptions.take_frames(shards, &sent, now).into_iter().for_each(|it| put.frame(it));
+        }
         has_more
-    }
-
-    /// Answers the peer's mark if this node has made and sent its adoptions.
-    fn put_end_of_adoptions(&mut self, shards: &Shards, put: &mut FrameBuffer<'_>) {
-        if !self.adoptions.owes_answer() {
-            return;
-        }
-        let done = (0..SHARDS).filter(|shard| !shards.lock(*shard).tracker.is_adopting());
-        let done: ShardSet = done.fold(0, |set, shard| set | 1 << shard);
-        if let Some(answer) = self.adoptions.take_answer(done & self.sent_shards(shards)) {
-            put.frame(answer);
-        }
     }
 
     /// Appends this node's own operations in the shards that are due.

@@ -115,9 +115,7 @@ impl Replicator {
                 next = next.min(NextTick::Soon);
             }
         }
-        if next == NextTick::AtOnce {
-            self.continue_answers();
-        }
+        self.continue_answers();
         if let Some(first) = first_linger.filter(|first| first.since(now) <= LEAD) {
             self.allow_lingers_to_end(first, now);
         }

@@ -117,6 +117,8 @@ pub(crate) struct Departures {
     /// When the last client with the slow pace leaves.
     slow_until: Time,
     due: BTreeSet<(Time, AttachmentId)>,
+    /// Attachments that have begun during the drain. They have added themselves.
+    pub(crate) late: BTreeSet<AttachmentId>,
     /// Attachments without a GOAWAY. They stay until the ports close.
     staying: HashMap<AttachmentId, Pace>,
     are_ports_closed: bool,
@@ -185,13 +187,12 @@ impl Broker {
         }
         table.departures.begin(away, now);
         table.note_deadlines();
-        // Later attachments add themselves.
-        let last = table.attachments.keys().next_back().copied();
         drop(table);
         shared.each_attachment(|state| {
-            if Some(state.id) <= last {
-                let pace = Pace::of(state.info().front());
-                shared.table.lock().departures.add(state.id, pace, now, &mut random);
+            let pace = Pace::of(state.info().front());
+            let departures = &mut shared.table.lock().departures;
+            if !departures.late.contains(&state.id) {
+                departures.add(state.id, pace, now, &mut random);
             }
         });
         shared.is_draining.store(true, Ordering::Release);

@@ -252,6 +252,7 @@ impl Broker {
         table.expiries.extend(ends.map(|ends| (ends, attachment)));
         if is_draining {
             let pace = Pace::of(request.front);
+            table.departures.late.insert(attachment);
             table.departures.add(attachment, pace, now, &mut endpoints::Random::new());
         }
         table.count_attached(&info, true);

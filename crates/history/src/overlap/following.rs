@@ -85,13 +85,18 @@ impl HistoryService {
         );
         let generation = header.generation.max(self.listed_generation(start));
         self.adopt(Log::new(start), [&OTHER_INSTANCE.into(), &header.node], generation, now);
-        let mut new = Vec::new();
+        let (mut new, mut has_yielded) = (Vec::new(), false);
         for (index, slice) in items.into_slices().enumerate() {
             if index > 0 {
+                has_yielded = true;
                 tokio::task::yield_now().await;
             }
             new.extend(slice.items.iter().filter(|_| is_new).cloned());
             self.extend_followed(start, slice);
+        }
+        if has_yielded && !is_new {
+            // Clients may have read a part of the log.
+            self.read_again();
         }
         self.registry.keys().set_durability(start, Durability { copied: upto, stored: Some(upto) });
         for item in new {
@@ -112,6 +117,8 @@ impl HistoryService {
         });
         let (notes, mut copies) = (storing.notes.lock(), history.copies.lock());
         let Some(log) = copies.log_mut(start) else { return };
+        // Each deletion is a pass, and the log's own items have had theirs.
+        let first = first.filter(|_| items.upto > log.upto());
         if storing.is_shared() {
             log.restore(items, &rules);
         } else {

@@ -33,6 +33,8 @@ use crate::upkeep::UPKEEP_INTERVAL;
 const WRITE_BYTES: usize = 4 << 20;
 /// Number of new rows after which a copy continues in the next write.
 const PART_ROWS: usize = 10_000;
+/// Publishes that wait for the store wait for at most so many slices of the passes.
+const SLICES_PER_WRITE: usize = 20;
 /// A log that a peer has in memory stays on this disk for so long, or until a deletion.
 const UNRESTORED_TIME: Duration = Duration::from_secs(30);
 /// Another instance has so many ticks to read a row before the row is evicted.
@@ -182,9 +184,15 @@ impl Writer<'_> {
         }
         let unread = if has_deleted { u64::MAX } else { unread };
         let copies = loop {
-            let has_passes = service.registry.history().continue_passes();
+            let mut slices = 0;
+            while slices < SLICES_PER_WRITE && service.registry.history().continue_passes() {
+                slices += 1;
+                yield_now().await;
+            }
             self.write_own_log(unread).await;
-            if !has_passes && let Some(copies) = self.add_copies(|_| true).await {
+            if slices < SLICES_PER_WRITE
+                && let Some(copies) = self.add_copies(|_| true).await
+            {
                 break copies;
             }
             yield_now().await;
@@ -252,7 +260,10 @@ impl Writer<'_> {
             (&self.service.registry.history().copies, LogChanges::default());
         loop {
             let (rules, topics) = self.service.storing.rules.lock().clone();
-            let take = |log: &mut Log| log.take_changes(&rules, &topics, u64::MAX, &mut changes);
+            // The log has deleted messages until its passes are finished.
+            let take = |log: &mut Log| {
+                log.continue_passes() || log.take_changes(&rules, &topics, u64::MAX, &mut changes)
+            };
             copies.lock().log_mut(start).is_some_and(take).then_some(())?;
             // A database has rows of the start's node, and only all items show which of them stay.
             let may_split = !changes.has_earlier && !self.store.is_shared();

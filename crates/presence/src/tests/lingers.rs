@@ -100,3 +100,19 @@ fn handover_visits_one_slice_at_once() {
         std::iter::from_fn(|| nodes.all[0].hand_over_slice(&mut scan, &lingering, nodes.now));
     assert_eq!(Vec::from_iter(slices.map(|entries| entries.len())), [SLICE; 3]);
 }
+
+#[test]
+fn untrack_during_adoption_leaves_at_once() {
+    let (mut nodes, mut diff) = (crowded(), Diff::new());
+    let owner = owner(1, 2, 1_000);
+    nodes.all[1].attached(&owner, nodes.now, &mut diff);
+    nodes.all[1].untrack(session(1), &untrack("0", "1", 0), nodes.now, &mut diff);
+    nodes.sync();
+    assert_eq!(nodes.list(0).len(), 3 * SLICE - 1);
+
+    let owner = Owner { session: session(2), ..owner };
+    nodes.all[1].attached(&owner, nodes.now, &mut diff);
+    nodes.all[1].untrack_forgotten(&owner, None, nodes.now, &mut diff);
+    nodes.sync();
+    assert_eq!(nodes.list(0).len(), 2 * SLICE - 1);
+}

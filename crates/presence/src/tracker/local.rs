@@ -197,11 +197,14 @@ impl Tracker {
     ) -> Untracked {
         let default_id = session.text();
         let id = untrack.id.as_deref().unwrap_or(&default_id);
+        let found = self.set.find(&untrack.topic, &untrack.key, id);
+        if let Some(presence) = found.filter(|_| !self.work.is_empty()) {
+            self.adopt_now(presence, session, now);
+        }
         let epoch = self.sessions.get(session).map_or(0, |known| known.epoch);
         let at = self.request_stamp(epoch, 0);
         let presence = hash_of_name(&untrack.topic, &untrack.key, id);
         self.sessions.remember_untracked(session, presence, at);
-        let found = self.set.find(&untrack.topic, &untrack.key, id);
         let own = found.and_then(|presence| self.claim_of(presence, self.me));
         let Some(slot) = own.filter(|slot| {
             let slot = &self.set.slots[*slot];
@@ -234,6 +237,9 @@ impl Tracker {
     ) {
         let Owner { session, epoch, .. } = *owner;
         let is_attached = self.sessions.attached(session) == Some(epoch);
+        if is_attached && !self.work.is_empty() {
+            self.finish_adoption(session, now, diff);
+        }
         let Some(known) = self.sessions.get_mut(session).filter(|_| is_attached) else { return };
         known.adopts_from = epoch;
         let is_forgotten =

@@ -95,6 +95,14 @@ impl Tracker {
         }
     }
 
+    /// Like `adopt_now`, for all presences of the session.
+    pub(super) fn finish_adoption(&mut self, session: SessionId, now: Time, diff: &mut Diff) {
+        let mut left = usize::MAX;
+        if self.run_work(Work::Adopt { session }, &mut left, now).is_some() {
+            self.settle(now, diff);
+        }
+    }
+
     /// Returns the remaining work.
     fn run_work(&mut self, work: Work, left: &mut usize, now: Time) -> Option<Work> {
         match work {
@@ -136,9 +144,7 @@ impl Tracker {
                 (!own.is_empty()).then_some(work)
             }
             Work::Adopt { session } => {
-                let known = self.sessions.get(session)?;
-                let SessionState::Attached { since } = known.state else { return None };
-                let owner = Owner { session, epoch: known.epoch, linger: known.linger };
+                let (owner, since) = self.adopter(session)?;
                 let presences = self.to_adopt(&owner, since, *left);
                 *left -= presences.len();
                 for presence in &presences {
@@ -165,31 +171,47 @@ impl Tracker {
         dots.iter_from(place).take(most).collect()
     }
 
+    /// The session's attachment to this node, and the time of its start.
+    fn adopter(&self, session: SessionId) -> Option<(Owner, Time)> {
+        let known = self.sessions.get(session)?;
+        let SessionState::Attached { since } = known.state else { return None };
+        Some((Owner { session, epoch: known.epoch, linger: known.linger }, since))
+    }
+
     /// Visible presences of a session that its latest attachment doesn't have on this node yet.
     fn to_adopt(&self, owner: &Owner, attached: Time, most: usize) -> Vec<PresenceId> {
-        let order = self.order();
         let mut found: Vec<PresenceId> = self
             .set
             .owned_by(owner.session)
             .filter(|(_, slot)| !matches!(slot.state, ClaimState::Hidden | ClaimState::Withdrawn))
-            .filter(|(_, slot)| {
-                let visible = super::visible(&self.set, slot.presence);
-                let Some((_, winner)) = order.best(visible) else { return false };
-                let status = self.replicas[winner.replica].status;
-                let until = status.adoptable_until(winner.claim.linger());
-                winner.claim.session() == owner.session
-                    && self.owner_for(winner).is_some()
-                    && winner.claim.epoch() <= owner.epoch
-                    && !(winner.replica == self.me && winner.claim.epoch() == owner.epoch)
-                    && winner.state != ClaimState::Withdrawn
-                    && until.is_none_or(|until| attached < until)
-            })
             .map(|(_, slot)| slot.presence)
+            .filter(|presence| self.can_adopt(*presence, owner, attached))
             .take(most)
             .collect();
         found.sort_unstable();
         found.dedup();
         found
+    }
+
+    fn can_adopt(&self, presence: PresenceId, owner: &Owner, attached: Time) -> bool {
+        let visible = super::visible(&self.set, presence);
+        let Some((_, winner)) = self.order().best(visible) else { return false };
+        let until = self.replicas[winner.replica].status.adoptable_until(winner.claim.linger());
+        winner.claim.session() == owner.session
+            && self.owner_for(winner).is_some()
+            && winner.claim.epoch() <= owner.epoch
+            && !(winner.replica == self.me && winner.claim.epoch() == owner.epoch)
+            && winner.state != ClaimState::Withdrawn
+            && until.is_none_or(|until| attached < until)
+    }
+
+    /// Adopts a presence before its turn, because only a claim of this node can be untracked.
+    pub(super) fn adopt_now(&mut self, presence: PresenceId, session: SessionId, now: Time) {
+        if let Some((owner, since)) = self.adopter(session)
+            && self.can_adopt(presence, &owner, since)
+        {
+            self.claim_for(presence, &owner, now);
+        }
     }
 
     fn claim_for(&mut self, presence: PresenceId, owner: &Owner, now: Time) {

@@ -50,10 +50,16 @@ pub struct Budget<'a> {
 impl Budget<'_> {
     /// Evicts a limited number of messages. Returns whether more have to follow.
     pub fn trim(&mut self) -> bool {
-        let (limits, spare) = (self.own.limits(), Vec::from_iter(self.copies.spare()));
-        if apply_rules(&mut self.logs()) || self.update_sums() {
+        if apply_rules(&mut self.logs()) {
             return true;
         }
+        // The sums of many busy namespaces are never all current, and must not delay the eviction.
+        let has_outdated_sums = self.update_sums();
+        self.evict() || has_outdated_sums
+    }
+
+    fn evict(&mut self) -> bool {
+        let (limits, spare) = (self.own.limits(), Vec::from_iter(self.copies.spare()));
         let mut crowded =
             Vec::from_iter(self.copies.sums.above(limits.namespace_bytes).take(STEPS_MAX));
         let has_crowded = !crowded.is_empty();

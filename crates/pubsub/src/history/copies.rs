@@ -249,15 +249,9 @@ impl Copies {
         let mut counts = Vec::new();
         for (start, known) in &mut self.starts {
             if let Some(copy) = known.copy.as_mut().filter(|_| known.ended.is_some()) {
-                let mut has_changed = false;
-                for log in copy.logs() {
-                    let deleted = log.carry_out(deletion);
-                    if deleted.get() > 0 || log.has_passes() {
-                        counts.push((*start, deleted));
-                        has_changed = true;
-                    }
-                }
-                copy.deletions += u64::from(has_changed);
+                let of_logs = copy.logs().map(|log| log.carry_out(deletion));
+                let of_logs = of_logs.filter(|deleted| deleted.get() > 0 || !deleted.is_final());
+                counts.extend(of_logs.map(|deleted| (*start, deleted)));
             }
         }
         counts
@@ -434,7 +428,7 @@ impl Copies {
     /// deletes messages from it. The other node then has to begin again.
     pub fn log(&self, start: Start) -> Option<(&Log, u64)> {
         let copy = self.starts.get(&start)?.copy.as_ref().filter(|it| it.generation.is_some())?;
-        Some((&copy.log, copy.deletions))
+        Some((&copy.log, copy.log.deleted_alone))
     }
 
     /// The last number and the generation of this node's copy, if that copy counts.

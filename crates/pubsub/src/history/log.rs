@@ -124,6 +124,8 @@ pub struct Log {
     /// Only in a copy: the last messages of topics that it has deleted by itself. The other log may
     /// name them as `Item::before`.
     deleted_ends: BTreeSet<u64>,
+    /// Only in a copy: the number of messages that it has deleted by itself.
+    pub(super) deleted_alone: u64,
     /// `take_grown` has returned the topics up to this number.
     grown: u64,
     /// Everything up to this number was appended.
@@ -172,6 +174,7 @@ impl Log {
             unsure: 0,
             has_lost_values: false,
             deleted_ends: BTreeSet::new(),
+            deleted_alone: 0,
             grown: 0,
             upto: 0,
             epoch_ms: u64::MAX,

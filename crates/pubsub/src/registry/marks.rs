@@ -43,8 +43,8 @@ impl Registry {
         }
     }
 
-    /// Call this after a change of the rules, between two calls of `push_marks`. `changed` is the
-    /// result of `HistoryRules::differences`.
+    /// Call this at a change of the rules, and again between two calls of `push_marks`. `changed` is
+    /// the result of `HistoryRules::differences`.
     pub fn note_rules(&self, changed: Option<&[Namespace]>) {
         let has_topics = |name: &Namespace| self.namespace_topics.has_any(name);
         if changed.is_none_or(|names| names.len() > SLICE || names.iter().any(has_topics)) {

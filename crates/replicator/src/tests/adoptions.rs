@@ -74,7 +74,7 @@ async fn old_peer_is_adopting_while_adoptions_arrive() {
         Frame::Mark { ticket, .. } => Frame::Mark { ticket, after_adoptions: false },
         other => other,
     };
-    exchange(&cluster, as_old);
+    cluster.settle(|_, _| false);
     for (quiet_ms, is_known) in [(700, false), (100, true)] {
         tokio::time::advance(Duration::from_millis(quiet_ms)).await;
         assert!(!a_knows_adoptions(&cluster, moved));

@@ -77,16 +77,22 @@ impl GroupRouter {
                 self.joined.notified().await;
             }
             tokio::time::sleep(BALANCE_EVERY).await;
-            let (backlogs, _) = self.change_table(Groups::tick);
-            let (mut budgets, part) = (HashMap::new(), limits.get().mailbox / MAILBOX_PARTS);
-            for key in backlogs {
-                let peers = self.peers_with(&key, Load::Ready);
-                if !peers.is_empty() {
-                    let group = (key.1.namespace().clone(), key.0.clone());
-                    let bytes = budgets.entry(group).or_insert(part);
-                    let shares =
-                        self.table.write().take_backlog(&key, bytes, self.deps.clock.now());
-                    self.pass_on(&shares, &peers);
+            let (slices, mut budgets) = (self.table.read().member_slices(), HashMap::new());
+            for slice in 0..slices {
+                if slice > 0 {
+                    tokio::task::yield_now().await;
+                }
+                let (backlogs, _) = self.change_table(Groups::tick);
+                let part = limits.get().mailbox / MAILBOX_PARTS;
+                for key in backlogs {
+                    let peers = self.peers_with(&key, Load::Ready);
+                    if !peers.is_empty() {
+                        let group = (key.1.namespace().clone(), key.0.clone());
+                        let bytes = budgets.entry(group).or_insert(part);
+                        let shares =
+                            self.table.write().take_backlog(&key, bytes, self.deps.clock.now());
+                        self.pass_on(&shares, &peers);
+                    }
                 }
             }
         }

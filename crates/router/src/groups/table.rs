@@ -380,6 +380,11 @@ impl Groups {
         self.members.entry(id).and_modify(|member| member.queues = taken.collect());
     }
 
+    /// Number of ticks that visit all members.
+    pub(super) fn member_slices(&self) -> usize {
+        self.members.len().div_ceil(SLICE)
+    }
+
     /// Serves the next members if their mailboxes have room again, and announces their loads. Drops
     /// the expired requests of the next queues, and returns their groups and topics. Call this at
     /// intervals.

@@ -140,6 +140,7 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.sessions.attached = 99_000),
         found(|inputs| inputs.router.slow_mailboxes = 2),
         found(|inputs| inputs.load = load(1.0)),
+        found(|inputs| inputs.pauses.count = 5),
         found(|inputs| inputs.tasks = vec![task]),
         found(|inputs| inputs.history = history),
         found(|inputs| inputs.live.handlers.clone_from(&handlers)),

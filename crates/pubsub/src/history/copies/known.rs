@@ -57,8 +57,6 @@ pub(super) struct LogCopy {
     pub(super) is_closed: bool,
     /// Since when no part has arrived.
     pub(super) idle_since: Option<Time>,
-    /// Number of deletions that this node has carried out by itself.
-    pub(super) deletions: u64,
     /// Higher for a copy that began later.
     pub(super) number: u64,
     /// For a spare copy, the member with the first one.
@@ -135,7 +133,6 @@ impl LogCopy {
             building: 0,
             is_closed: false,
             idle_since: None,
-            deletions: 0,
             number,
             first_holder: None,
             spare_holders: BTreeSet::new(),

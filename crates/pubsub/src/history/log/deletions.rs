@@ -12,14 +12,19 @@ use super::topic::LoggedBatch;
 use super::{Content, Deletion, Item, Log, Stamp};
 use crate::once::KeyUse;
 
-/// Number of messages that a deletion has removed from a log. It is final when the log has no
-/// passes.
+/// Number of messages that a deletion has removed from a log. The pass of the deletion
+/// has the only other reference.
 #[derive(Debug, Clone, Default)]
 pub struct DeletedCount(Arc<AtomicU64>);
 
 impl DeletedCount {
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
+    }
+
+    /// Whether the deletion has visited all its topics.
+    pub fn is_final(&self) -> bool {
+        Arc::strong_count(&self.0) == 1
     }
 }
 
@@ -119,6 +124,7 @@ impl Log {
                 if self.topics.get(topic).is_none_or(|log| log.last() != former) {
                     self.deleted_ends.insert(former);
                 }
+                self.deleted_alone += deleted;
                 deleted
             }
         };

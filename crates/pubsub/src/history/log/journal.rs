@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use waxwing_base::history_rules::{Coverage, HistoryRules, StoredTopics};
 use waxwing_base::slices::{SLICE, drop_table};
-use waxwing_base::types::{Namespace, Topic};
+use waxwing_base::types::Namespace;
 
 use super::{Item, Items, Log, LogContent};
 use crate::Batch;
@@ -127,10 +127,14 @@ impl Log {
             *changes = LogChanges { is_new: true, ..LogChanges::default() };
         }
         self.note_topics(topics);
-        changes.is_complete = self.take_new(topics, changes) && {
+        // The slices must advance faster than the log. An append also changes the items that it
+        // evicts.
+        let appended = if changes.upto == 0 { 0 } else { self.entries(changes.upto).count() };
+        let most = SLICE + 2 * appended;
+        changes.is_complete = self.take_new(most, topics, changes) && {
             changes.has_earlier = true;
-            self.take_unchecked(rules, topics, changes)
-                && self.take_changed(topics, unread, changes)
+            self.take_unchecked(most, rules, topics, changes)
+                && self.take_changed(most, topics, unread, changes)
         };
         let journal = &mut self.journal;
         if changes.is_complete {
@@ -163,16 +167,10 @@ impl Log {
         }
     }
 
-    /// The numbers and topics of the next items.
-    fn slice_after(&self, number: u64) -> Vec<(u64, Option<Topic>)> {
-        let entries = self.entries(number).take(SLICE);
-        entries.map(|(last, entry)| (last, entry.topic().cloned())).collect()
-    }
-
-    /// Takes a slice of the new items. Returns whether that was the last one.
-    fn take_new(&mut self, topics: &StoredTopics, changes: &mut LogChanges) -> bool {
+    /// Takes the next `most` new items. Returns whether they were the last ones.
+    fn take_new(&mut self, most: usize, topics: &StoredTopics, changes: &mut LogChanges) -> bool {
         let (mut numbers, mut visited, mut cursor) = (Vec::new(), 0, self.journal.cursor);
-        for (last, entry) in self.entries(cursor).take(SLICE) {
+        for (last, entry) in self.entries(cursor).take(most) {
             (visited, cursor) = (visited + 1, last);
             let is_stored = entry.topic().is_some_and(|topic| topics.has(topic));
             if is_stored && let Some(item) = self.item(last, entry) {
@@ -181,20 +179,22 @@ impl Log {
             }
         }
         self.journal.rows.extend(numbers);
-        self.journal.cursor = if visited < SLICE { self.upto } else { cursor };
-        visited < SLICE
+        self.journal.cursor = if visited < most { self.upto } else { cursor };
+        visited < most
     }
 
     /// Like `take_new`, for the items whose settings may have changed.
     fn take_unchecked(
         &mut self,
+        most: usize,
         rules: &HistoryRules,
         topics: &Arc<StoredTopics>,
         changes: &mut LogChanges,
     ) -> bool {
         let Some(after) = self.journal.unchecked else { return true };
-        let slice = self.slice_after(after);
-        self.journal.unchecked = slice.get(SLICE - 1).map(|(last, _)| *last);
+        let entries = self.entries(after).take(most);
+        let slice = Vec::from_iter(entries.map(|(last, entry)| (last, entry.topic().cloned())));
+        self.journal.unchecked = slice.get(most - 1).map(|(last, _)| *last);
         for (last, topic) in slice {
             let Some(topic) = topic else { continue };
             let is_stored = topics.has(&topic);
@@ -215,11 +215,12 @@ impl Log {
     /// Like `take_new`, for the items that have changed, or are gone.
     fn take_changed(
         &mut self,
+        most: usize,
         topics: &StoredTopics,
         unread: u64,
         changes: &mut LogChanges,
     ) -> bool {
-        for _ in 0..SLICE {
+        for _ in 0..most {
             let Some(&number) = self.journal.changed.first().filter(|it| **it < unread) else {
                 return true;
             };

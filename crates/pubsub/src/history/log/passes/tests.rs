@@ -166,6 +166,28 @@ fn store_takes_one_slice_in_each_step() {
 }
 
 #[test]
+fn store_overtakes_a_fast_publisher() {
+    let (mut log, rules, mut changes) = (large_log(), rules_for_all(STORED), LogChanges::default());
+    let topics = Arc::new(StoredTopics::of(&rules));
+    let is_complete = (0..4).any(|_| {
+        (0..2 * SLICE).for_each(|_| append(&mut log, &user(1), 10));
+        log.take_changes(&rules, &topics, u64::MAX, &mut changes) && changes.is_complete
+    });
+    assert!(is_complete);
+}
+
+#[test]
+fn deletion_in_one_topic_is_final_during_pass() {
+    let mut log = large_log();
+    let of_user = log.delete(TOPICS + 1, &Arc::new(of_ann()), Time::ZERO);
+    let of_topic = Deletion { topic: Some(user(1)), ..Deletion::default() };
+    assert!(log.delete(TOPICS + 2, &Arc::new(of_topic), Time::ZERO).is_final());
+    assert!(!of_user.is_final());
+    while log.continue_passes() {}
+    assert!(of_user.is_final());
+}
+
+#[test]
 fn slices_restore_the_same_log() {
     let (log, rules) = (large_log(), rules_for_all(STORED));
     let mut restored = Log::new(log.start());
