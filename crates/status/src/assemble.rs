@@ -301,7 +301,7 @@ fn task_row(name: &str, tasks: &[&TaskReport]) -> TaskStatus {
         name: name.to_owned(),
         state,
         restarts: tasks.iter().map(|task| task.restarts).sum(),
-        count: tasks.len() as u64,
+        count: tasks.iter().map(|task| task.count).sum(),
     }
 }
 

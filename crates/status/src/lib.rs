@@ -239,7 +239,7 @@ impl StatusHandle {
         assemble::assemble(inputs, problems)
     }
 
-    /// Collects all inputs. This visits all tasks and open files.
+    /// Collects all inputs. This visits the listed tasks, and open files before Linux 6.2.
     fn gather(&self) -> StatusInputs {
         let mut inputs = self.collect_inputs(None);
         let tasks = std::mem::take(&mut inputs.tasks);

@@ -325,6 +325,7 @@ fn many_tasks_of_one_kind_share_a_row() {
         kind,
         state,
         restarts,
+        count: 1,
     };
     let mut inputs = healthy();
     inputs.tasks = vec![

@@ -37,19 +37,30 @@ struct Shared {
     pauses: Mutex<PauseLog>,
     rows: Mutex<BTreeMap<u64, TaskReport>>,
     next: AtomicU64,
+    /// Each task of `spawn_session` has a reference.
+    sessions: Arc<()>,
     /// Why the node must stop. Only the first reason is kept.
     fatal: Mutex<Option<String>>,
     /// Wakers of the tasks that wait while a simulation freezes the node.
     frozen: Mutex<Option<Vec<Waker>>>,
 }
 
-/// A task in the status.
+/// A task in the status, or all tasks of `Supervisor::spawn_session`.
 #[derive(Debug, Clone)]
 pub struct TaskReport {
     pub name: String,
     pub kind: &'static str,
     pub state: TaskState,
     pub restarts: u64,
+    /// Number of tasks.
+    pub count: u64,
+}
+
+impl TaskReport {
+    fn of(task: &Task) -> Self {
+        let (name, kind) = (task.to_string(), task.kind());
+        Self { name, kind, state: TaskState::Running, restarts: 0, count: 1 }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +101,7 @@ impl Supervisor {
                 pauses: Mutex::default(),
                 rows: Mutex::default(),
                 next: AtomicU64::new(0),
+                sessions: Arc::default(),
                 fatal: Mutex::default(),
                 frozen: Mutex::default(),
             }),
@@ -150,9 +162,9 @@ impl Supervisor {
         self.shared.scheduler.spawn(None, self.unlisted(task, future));
     }
 
-    /// Like `spawn_for_client`, with a row in the status.
+    /// Like `spawn_for_client`, but the status counts these tasks.
     pub fn spawn_session(&self, task: Task, future: impl Future<Output = ()> + Send + 'static) {
-        let (guard, future) = (self.row(&task), Box::pin(future));
+        let (guard, future) = (self.shared.sessions.clone(), Box::pin(future));
         self.spawn_for_client(task, future.map(|()| drop(guard)));
     }
 
@@ -309,13 +321,7 @@ impl Supervisor {
     /// Adds a row to the status. Dropping the guard removes it.
     fn row(&self, task: &Task) -> RowGuard {
         let row = self.shared.next.fetch_add(1, Ordering::Relaxed);
-        let report = TaskReport {
-            name: task.to_string(),
-            kind: task.kind(),
-            state: TaskState::Running,
-            restarts: 0,
-        };
-        self.shared.rows.lock().insert(row, report);
+        self.shared.rows.lock().insert(row, TaskReport::of(task));
         RowGuard { supervisor: self.clone(), row }
     }
 
@@ -353,9 +359,12 @@ impl Supervisor {
         }
     }
 
-    /// All tasks, the oldest first.
+    /// All listed tasks, the oldest first, and then one row for the sessions.
     pub fn report(&self) -> Vec<TaskReport> {
-        self.shared.rows.lock().values().cloned().collect()
+        let count = Arc::strong_count(&self.shared.sessions) as u64 - 1;
+        let task = Task::Session(format!("({count})"));
+        let sessions = (count > 0).then(|| TaskReport { count, ..TaskReport::of(&task) });
+        self.shared.rows.lock().values().cloned().chain(sessions).collect()
     }
 
     /// Completes when every task has ended. Cancel `shutdown` first.

@@ -97,6 +97,7 @@ fn all() -> Vec<DetectedProblem> {
         kind: "probe",
         state: TaskState::BackingOff,
         restarts: 3,
+        count: 1,
     };
     let history = HistoryReport {
         is_on: true,
