@@ -307,7 +307,8 @@ impl Router {
         self.progress.notify_waiters();
         // Otherwise the subscribes that have waited for this peer still wait for another one.
         // Answers tend to arrive in the order of the list, so the search begins at its end.
-        if !self.peers.all().iter().rev().any(|other| other.is_awaited_after(before)) {
+        let members = self.membership.members();
+        if !self.peers.all().iter().rev().any(|other| other.is_awaited_after(before, &members)) {
             self.confirmed_by_all.notify_waiters();
         }
     }

@@ -10,6 +10,7 @@ use metrics::Counter;
 use parking_lot::{Mutex, RwLock};
 use waxwing_base::types::{Incarnation, NodeName, Pattern, Time, Topic};
 use waxwing_link::{Direction, LinkInfo};
+use waxwing_membership::Members;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::interest::{InterestTable, PeerInterest};
 use waxwing_pubsub::mailbox::Closed;
@@ -204,10 +205,15 @@ impl PeerState {
     }
 
     /// Whether subscribes with a later version than this one wait for the peer.
-    pub(super) fn is_awaited_after(&self, version: Option<u64>) -> bool {
+    pub(super) fn is_awaited_after(&self, version: Option<u64>, members: &Members) -> bool {
         let state = self.state.lock();
+        // Subscribes also wait for a killed member, until it counts as down.
+        let is_live = || members.get(&self.name).is_some_and(|member| member.state.is_live());
         let is_healthy = !self.is_down.load(Ordering::Relaxed) && !self.is_slow();
-        is_healthy && state.inward.is_some() && state.missed.is_none() && state.applied <= version
+        is_healthy
+            && state.missed.is_none()
+            && state.applied <= version
+            && (state.inward.is_some() || is_live())
     }
 
     /// Sends an answer over the link of its request.
