@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use foldhash::HashMap;
 use parking_lot::{Mutex, RwLock};
-use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Namespace, Time, Topic};
 use waxwing_config::Limits;
+use waxwing_pubsub::split_map::SplitMap;
 use waxwing_rights::bucket::Bucket;
 use waxwing_rights::{AccessPolicy, Quota, TopicRules};
 use waxwing_runtime::supervise::blocking_if_large;
@@ -57,7 +57,7 @@ pub(crate) struct NamespaceUsage {
     redis: AtomicU64,
     subscriptions: AtomicU64,
     /// Each topic with subscriptions on this node, and their number.
-    topics: Mutex<HashMap<Topic, u64>>,
+    topics: Mutex<SplitMap<Topic, u64>>,
     /// Held during a request that visits everything in the namespace.
     pub(crate) listing_lock: tokio::sync::Mutex<()>,
 }
@@ -345,11 +345,11 @@ impl NamespaceUsage {
         let Some(topic) = topic else { return Ok(()) };
         let mut topics = self.topics.lock();
         let max = quota.topics.unwrap_or(u64::MAX);
-        if topics.len() as u64 >= max && !topics.contains_key(topic) {
+        if topics.len() as u64 >= max && topics.get(topic).is_none() {
             self.subscriptions.fetch_sub(1, Ordering::Relaxed);
             return Err(BrokerError::Quota { limit: "namespace_topics", max });
         }
-        *topics.entry(topic.clone()).or_default() += 1;
+        *topics.get_or_insert_with(topic.clone(), || 0) += 1;
         Ok(())
     }
 
@@ -378,7 +378,6 @@ impl NamespaceUsage {
                 }
             }
         }
-        shrink_map(&mut topics);
         count
     }
 }

@@ -26,7 +26,7 @@ pub mod pattern;
 pub mod pieces;
 pub mod registry;
 pub mod resp;
-mod split_map;
+pub mod split_map;
 mod subscribers;
 pub mod subscriptions;
 pub mod usage;

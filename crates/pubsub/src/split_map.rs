@@ -1,21 +1,31 @@
 //! A hash map in parts. Growing and shrinking move the values of one part, so that no call takes
-//! long, however many values there are.
+//! long, however many values there are. A small map has only one part.
 
+use std::borrow::Borrow;
 use std::collections::HashMap;
-use std::hash::Hash;
+use std::hash::{BuildHasher, Hash};
 
-use foldhash::fast::RandomState;
+use foldhash::fast::{FixedState, RandomState};
 use waxwing_base::shrink::shrink_map;
-use waxwing_base::types::Topic;
+use waxwing_base::slices::SLICE;
+use waxwing_base::types::{SessionId, Topic};
 
 /// Number of parts. `part_of` returns 6 bits.
 pub(super) const PARTS: usize = 1 << 6;
+/// A map of this length splits into its parts.
+const SPLIT_AT: usize = if cfg!(test) { 64 } else { SLICE };
 
 /// A key of a `SplitMap`.
-pub(super) trait SplitKey: Eq + Hash {
+pub trait SplitKey: Eq + Hash {
     /// A hash of the key. Its high bits select the part.
-    fn split_hash(&self) -> u64;
+    fn split_hash(&self) -> u64 {
+        FixedState::default().hash_one(self)
+    }
 }
+
+impl SplitKey for SessionId {}
+impl SplitKey for str {}
+impl SplitKey for Box<str> {}
 
 impl SplitKey for u64 {
     fn split_hash(&self) -> u64 {
@@ -30,61 +40,97 @@ impl SplitKey for Topic {
 }
 
 #[derive(Debug)]
-pub(super) struct SplitMap<K, V> {
-    parts: Box<[HashMap<K, V, RandomState>; PARTS]>,
+pub struct SplitMap<K, V> {
+    /// One part, or `PARTS`.
+    parts: Box<[HashMap<K, V, RandomState>]>,
     len: usize,
 }
 
 impl<K, V> Default for SplitMap<K, V> {
     fn default() -> Self {
-        Self { parts: Box::new(std::array::from_fn(|_| HashMap::default())), len: 0 }
+        Self { parts: Box::new([HashMap::default()]), len: 0 }
     }
 }
 
-pub(super) fn part_of(key: &impl SplitKey) -> usize {
+pub(super) fn part_of(key: &(impl SplitKey + ?Sized)) -> usize {
     (key.split_hash() >> 58) as usize
 }
 
 impl<K: SplitKey, V> SplitMap<K, V> {
-    pub(super) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.len
     }
 
-    pub(super) fn get(&self, key: &K) -> Option<&V> {
-        self.parts[part_of(key)].get(key)
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
     }
 
-    pub(super) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.parts[part_of(key)].get_mut(key)
+    fn index_of(&self, key: &(impl SplitKey + ?Sized)) -> usize {
+        if self.parts.len() == PARTS { part_of(key) } else { 0 }
+    }
+
+    /// Like `index_of`, for a key that may be added.
+    fn index_for(&mut self, key: &K) -> usize {
+        if self.len >= SPLIT_AT && self.parts.len() < PARTS {
+            let all = std::mem::take(&mut self.parts[0]);
+            self.parts = (0..PARTS).map(|_| HashMap::default()).collect();
+            for (key, value) in all {
+                self.parts[part_of(&key)].insert(key, value);
+            }
+        }
+        self.index_of(key)
+    }
+
+    pub fn get<Q: SplitKey + ?Sized>(&self, key: &Q) -> Option<&V>
+    where
+        K: Borrow<Q>,
+    {
+        self.parts[self.index_of(key)].get(key)
+    }
+
+    pub fn get_mut<Q: SplitKey + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    where
+        K: Borrow<Q>,
+    {
+        self.parts[self.index_of(key)].get_mut(key)
     }
 
     /// The value of the key. `new` creates a missing one.
-    pub(super) fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
-        let Self { parts, len } = self;
-        parts[part_of(&key)].entry(key).or_insert_with(|| {
-            *len += 1;
+    pub fn get_or_insert_with(&mut self, key: K, new: impl FnOnce() -> V) -> &mut V {
+        let index = self.index_for(&key);
+        self.parts[index].entry(key).or_insert_with(|| {
+            self.len += 1;
             new()
         })
     }
 
     /// Returns the previous value.
-    pub(super) fn insert(&mut self, key: K, value: V) -> Option<V> {
-        let before = self.parts[part_of(&key)].insert(key, value);
+    pub fn insert(&mut self, key: K, value: V) -> Option<V> {
+        let index = self.index_for(&key);
+        let before = self.parts[index].insert(key, value);
         self.len += usize::from(before.is_none());
         before
     }
 
-    pub(super) fn remove(&mut self, key: &K) -> Option<V> {
-        let part = &mut self.parts[part_of(key)];
+    pub fn remove<Q: SplitKey + ?Sized>(&mut self, key: &Q) -> Option<V>
+    where
+        K: Borrow<Q>,
+    {
+        let part = &mut self.parts[self.index_of(key)];
         let removed = part.remove(key)?;
         shrink_map(part);
         self.len -= 1;
         Some(removed)
     }
 
+    /// All values, in no particular order.
+    pub fn iter(&self) -> impl Iterator<Item = (&K, &V)> {
+        self.parts.iter().flatten()
+    }
+
     /// The values of one of the `PARTS`, in no particular order.
     pub(super) fn part(&self, part: usize) -> impl Iterator<Item = (&K, &V)> {
-        self.parts[part].iter()
+        self.parts[part % self.parts.len()].iter().filter(move |(key, _)| part_of(*key) == part)
     }
 }
 
@@ -130,6 +176,16 @@ mod tests {
             let all = (0..PARTS).flat_map(|part| map.part(part)).map(|(key, value)| (*key, *value));
             prop_assert_eq!(all.collect::<HashMap<_, _>>(), model);
         }
+    }
+
+    #[test]
+    fn borrowed_key_finds_its_value_after_split() {
+        let mut map = SplitMap::<Box<str>, usize>::default();
+        for n in 0..1_000 {
+            map.insert(n.to_string().into(), n);
+        }
+        assert!((0..1_000).all(|n| map.get(n.to_string().as_str()) == Some(&n)));
+        assert!(map.parts.iter().all(|part| part.len() < 100), "one part has most values");
     }
 
     #[test]

@@ -1,10 +1,8 @@
 //! Ends the clients of revoked and changed keys.
 
 use std::collections::{BTreeSet, HashMap};
-use std::hash::Hash;
 use std::sync::Arc;
 
-use waxwing_base::types::small_set::SmallSet;
 use waxwing_base::types::{Namespace, SessionId};
 use waxwing_control::model::AccessChange;
 use waxwing_rights::AccessPolicy;
@@ -16,8 +14,8 @@ use crate::{AuthContext, Broker, BrokerInner, DisconnectReason, Table};
 /// Clients by the id of their key. Clients with tokens are grouped by their namespace.
 #[derive(Debug)]
 pub(crate) struct ByKey<T> {
-    keys: HashMap<Box<str>, SmallSet<T>>,
-    tokens: HashMap<Namespace, SmallSet<T>>,
+    keys: HashMap<Box<str>, BTreeSet<T>>,
+    tokens: HashMap<Namespace, BTreeSet<T>>,
 }
 
 impl<T> Default for ByKey<T> {
@@ -26,7 +24,7 @@ impl<T> Default for ByKey<T> {
     }
 }
 
-impl<T: Copy + Eq + Hash> ByKey<T> {
+impl<T: Copy + Ord> ByKey<T> {
     pub(crate) fn insert(&mut self, auth: &AuthContext, client: T) {
         if auth.is_token() {
             self.tokens.entry(auth.namespace().clone()).or_default().insert(client);
@@ -37,9 +35,7 @@ impl<T: Copy + Eq + Hash> ByKey<T> {
                 clients.insert(client);
             }
             None => {
-                let mut clients = SmallSet::default();
-                clients.insert(client);
-                self.keys.insert(id.into(), clients);
+                self.keys.insert(id.into(), BTreeSet::from([client]));
             }
         }
     }
@@ -64,20 +60,20 @@ impl<T: Copy + Eq + Hash> ByKey<T> {
 
     /// The clients with this key.
     pub(crate) fn of(&self, id: &str) -> impl Iterator<Item = T> {
-        self.keys.get(id).into_iter().flat_map(SmallSet::iter).copied()
+        self.keys.get(id).into_iter().flat_map(BTreeSet::iter).copied()
     }
 
     pub(crate) fn with_tokens(&self, namespace: &Namespace) -> impl Iterator<Item = T> {
-        self.tokens.get(namespace).into_iter().flat_map(SmallSet::iter).copied()
+        self.tokens.get(namespace).into_iter().flat_map(BTreeSet::iter).copied()
     }
 
     /// The clients that these changes can affect, or all clients if it is unknown what changed.
     pub(crate) fn affected(&self, changes: Option<&BTreeSet<AccessChange>>) -> Vec<T> {
         let Some(changes) = changes else {
             let all = self.keys.values().chain(self.tokens.values());
-            return all.flat_map(SmallSet::iter).copied().collect();
+            return all.flat_map(BTreeSet::iter).copied().collect();
         };
-        let mut groups: Vec<&SmallSet<T>> = Vec::new();
+        let mut groups: Vec<&BTreeSet<T>> = Vec::new();
         for change in changes {
             if let AccessChange::KeyRevoked(id) = change {
                 groups.extend(self.keys.get(id));
@@ -88,7 +84,7 @@ impl<T: Copy + Eq + Hash> ByKey<T> {
             Some(names) => groups.extend(names.iter().filter_map(|name| self.tokens.get(name))),
             None => groups.extend(self.tokens.values()),
         }
-        groups.into_iter().flat_map(SmallSet::iter).copied().collect()
+        groups.into_iter().flat_map(BTreeSet::iter).copied().collect()
     }
 }
 

@@ -17,11 +17,12 @@ mod lingers;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, SessionId, Time};
+use waxwing_pubsub::split_map::{SplitKey, SplitMap};
 use waxwing_router::{SessionKnown, SessionMoved};
 
 use lingers::Lingers;
@@ -37,7 +38,7 @@ const ENDS_PER_TICK: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    by_id: HashMap<SessionId, Stored>,
+    by_id: SplitMap<SessionId, Stored>,
     lingers: Lingers,
     /// When each older attachment ends.
     overlaps: BTreeSet<(Time, SessionId)>,
@@ -69,7 +70,7 @@ impl Sessions {
             let view = self.view(*id).expect("it is in the table");
             usize::from(view.attachment.is_some()) + usize::from(view.older.is_some())
         };
-        self.by_id.keys().map(count).sum()
+        self.by_id.iter().map(|(id, _)| count(id)).sum()
     }
 
     pub(crate) fn lingering(&self) -> usize {
@@ -484,6 +485,8 @@ impl From<Stored> for Entry {
 /// The number of an attachment of this node. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct AttachmentId(pub(crate) u64);
+
+impl SplitKey for AttachmentId {}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Input {

@@ -1,7 +1,7 @@
 //! The sessions and attachments of this node. `decisions` decides what happens to them, and this
 //! module carries out its decisions.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::{Arc, Weak};
 
@@ -10,6 +10,7 @@ use tokio::sync::Notify;
 use waxwing_base::injected_bugs::{self, InjectedBug};
 use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, SessionId, Time};
+use waxwing_pubsub::split_map::SplitMap;
 use waxwing_router::{
     AnnouncedSession, PageProbe, PageState, SessionDirectory, SessionKnown, SessionMoved,
 };
@@ -33,9 +34,9 @@ pub(crate) struct Table {
     pub(crate) attachments: BTreeMap<AttachmentId, Arc<AttachmentState>>,
     pub(crate) attachments_by_key: ByKey<AttachmentId>,
     /// The attachments of pages that have brought their own secret.
-    pub(crate) pages: HashMap<AttachmentId, Page>,
+    pub(crate) pages: SplitMap<AttachmentId, Page>,
     /// The sessions of these pages, also while they linger.
-    pub(crate) announced: HashMap<SessionId, AnnouncedSession>,
+    pub(crate) announced: SplitMap<SessionId, AnnouncedSession>,
     /// The client of each session, lingering sessions included. Ordered, so that a list of some
     /// sessions doesn't visit the others.
     pub(crate) clients: BTreeMap<SessionId, Arc<ClientInfo>>,
@@ -44,7 +45,7 @@ pub(crate) struct Table {
     pub(crate) users: Users,
     /// One permit per session of an authenticated client. Lingering sessions keep theirs, so that a
     /// client cannot exceed its quota by abandoning sessions.
-    pub(crate) session_permits: foldhash::HashMap<SessionId, SessionPermit>,
+    pub(crate) session_permits: SplitMap<SessionId, SessionPermit>,
     pub(crate) http_writers: HttpWriters,
     /// The number of attachments of each front.
     pub(crate) by_front: BTreeMap<&'static str, u64>,
@@ -219,7 +220,7 @@ impl Table {
         auth: &AuthContext,
     ) -> Result<(), BrokerError> {
         if let Some(usage) = auth.usage()
-            && !self.session_permits.contains_key(&session)
+            && self.session_permits.get(&session).is_none()
         {
             self.session_permits.insert(session, usage.acquire_session()?);
         }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 
 use waxwing_base::types::small_set::SmallSet;
 use waxwing_base::types::{Namespace, SessionId};
+use waxwing_pubsub::split_map::SplitMap;
 
 use crate::{AuthContext, View};
 
@@ -12,7 +13,7 @@ use crate::{AuthContext, View};
 /// user.
 #[derive(Debug, Default)]
 pub(crate) struct Users {
-    by_namespace: HashMap<Namespace, HashMap<Box<str>, SmallSet<SessionId>>>,
+    by_namespace: HashMap<Namespace, SplitMap<Box<str>, SmallSet<SessionId>>>,
     /// The number of users in all namespaces.
     count: u64,
 }
@@ -25,7 +26,7 @@ impl Users {
             sessions.insert(session);
             return;
         }
-        users.entry(user.into()).or_default().insert(session);
+        users.get_or_insert_with(user.into(), SmallSet::default).insert(session);
         self.count += 1;
     }
 
