@@ -133,7 +133,10 @@ mod tests {
     proptest! {
         #[test]
         fn versions_agree_with_sorted_maps(
-            changes in prop::collection::vec((0..400_u16, prop::option::weighted(0.8, 0..3_u8)), 0..900),
+            changes in prop::collection::vec(
+                (0..400_u16, prop::option::weighted(0.8, 0..3_u8)),
+                0..900,
+            ),
             earlier_len in 0..900_usize,
         ) {
             let (mut map, mut model) = (NameMap::default(), BTreeMap::new());

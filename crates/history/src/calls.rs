@@ -284,7 +284,7 @@ impl HistoryService {
                 Reply::Tail(history.copies.lock().tail(start, after, TOPICS_MAX))
             }
             Call::Read(read) => self.read_here(&read),
-            Call::Delete(..) => Reply::Refused("a deletion has to wait for the logs".to_owned()),
+            Call::Delete(..) => Reply::Refused("a deletion needs `delete_here`".to_owned()),
             Call::Keys(keys) => Reply::Keys(self.keys_here(&keys)),
             Call::Notes => Reply::Notes(self.store_notes()),
             Call::Restored { start, node, upto, ended_at, generation } => {

@@ -1,8 +1,8 @@
 //! Lets a linger end only when no node is adopting its presences.
 //!
-//! Shortly before a linger ends, this node sends each linked peer a mark, after its own
-//! claims. The peer answers when it has made and sent the adoptions that it has begun. A peer without
-//! a link delays nothing, so the presences still end if their new node dies.
+//! Shortly before a linger ends, this node sends each linked peer a mark, after its own claims. The
+//! peer answers when it has made and sent the adoptions that it has begun. A peer without a link
+//! delays nothing, so the presences still end if their new node dies.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

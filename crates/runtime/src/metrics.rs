@@ -477,7 +477,7 @@ pub const TABLE: &[Metric] = {
             n::TASK_DELAY,
             Histogram,
             &[],
-            "How late the node's tasks run. A sample is the longest delay that the node has noticed since the last sample.",
+            "How late the node's tasks run. Each sample is the longest delay since the previous sample.",
         ),
         row(n::LOG_DROPPED, Counter, &[], "Log lines dropped because stderr was not read in time."),
         row(n::INSECURE, Gauge, &[], "1 if clients can connect without TLS or without a key."),

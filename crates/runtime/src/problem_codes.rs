@@ -237,8 +237,8 @@ problem_codes! {
         "The clients of a namespace need more processor time than the node has. They are slowed down. Namespaces with little work are not.",
         "Add a node, or lower the `publish_rate` of the namespace.";
     PAUSES = Warning "pauses",
-        "The node's tasks have waited half a second or longer, at least five times in the last minute. All its clients notice that.",
-        "Check the CPU limit, the swap and the other programs of the host. If they leave enough room, add a node.";
+        "The node's tasks have waited half a second or longer, at least five times in the last minute. This delays all its clients.",
+        "Check the CPU limit, the swap and the other programs of the host. Add a node if the host has free CPU time and memory.";
     SLOW_SESSIONS = Warning "slow_sessions",
         "Some clients read their messages too slowly.",
         "Run `waxwing sessions list --slow` for this node.";

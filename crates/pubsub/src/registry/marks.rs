@@ -1,8 +1,8 @@
 //! Marks: a quiet topic sends its position to its subscribers from time to time. Positions then
 //! stay valid although old messages are evicted.
 //!
-//! Invariant: a topic gets a mark before half of its own age has passed, whatever the rules of other
-//! topics are.
+//! Invariant: a topic gets a mark before half of its own age has passed, whatever the rules of
+//! other topics are.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -43,8 +43,8 @@ impl Registry {
         }
     }
 
-    /// Call this at a change of the rules, and again between two calls of `push_marks`. `changed` is
-    /// the result of `HistoryRules::differences`.
+    /// Call this at a change of the rules, and again between two calls of `push_marks`. `changed`
+    /// is the result of `HistoryRules::differences`.
     pub fn note_rules(&self, changed: Option<&[Namespace]>) {
         let has_topics = |name: &Namespace| self.namespace_topics.has_any(name);
         if changed.is_none_or(|names| names.len() > SLICE || names.iter().any(has_topics)) {
