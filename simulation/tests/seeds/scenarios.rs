@@ -751,11 +751,11 @@ scenarios! {
         expect ann new
         expect bob new",
 
-    /// Ann's node learns of `old` after she has received `new`.
+    /// Only `n3` knows of `old`. Ann's node reaches it after she has received `new`.
     unknown_start_brings_no_earlier_value: "
         nodes 4
         join ann n1 price:0
-        cut n1
+        cut n1 n2
         wait 5000
         drain n0
         start n0
@@ -763,8 +763,12 @@ scenarios! {
         publish n0 price:0 old
         drain n0
         wait 2000
+        heal n1 n2
+        cut n3
+        wait 10000
         publish n2 price:0 new
-        heal n1
+        expect ann new
+        heal n3
         recover 3
         expect ann new !MEMBER_LOST",
 
