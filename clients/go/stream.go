@@ -449,14 +449,22 @@ func (s *stream) read(life context.Context) (err error) {
 	if err != nil {
 		return statusError(err, nil)
 	}
+	hasSent := make(chan struct{})
 	flush := time.AfterFunc(flushProxyAfter, func() {
+		// A proxy may pass a request only with data. RecvMsg returns the error.
+		_ = rpc.SendMsg(new([]byte))
+		close(hasSent)
 		// A proxy sends what it has buffered together with any answer.
 		s.socket.queries.Add(1)
 		_ = s.conn.Invoke(life, "/grpc.health.v1.Health/Check", new([]byte), new([]byte), grpc.ForceCodec(rawCodec{}))
 	})
 	var headers metadata.MD
-	c.unlocked(func() { headers, _ = rpc.Header() }) // RecvMsg returns the error.
-	flush.Stop()
+	c.unlocked(func() {
+		headers, _ = rpc.Header() // RecvMsg returns the error.
+		if !flush.Stop() {
+			<-hasSent // A stream allows one sender at a time.
+		}
+	})
 	for _, text := range headers.Get("waxwing-frame-max") {
 		if size, err := strconv.Atoi(text); err == nil {
 			s.frameMax = size

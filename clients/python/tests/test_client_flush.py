@@ -123,7 +123,7 @@ async def test_flush_follows_messages_to_the_next_connection(cluster: Cluster) -
     topic = new_topic()
     async with behind_line(cluster) as (client, line), connect(cluster.grpc[0]) as other:
         events = await other.subscribe(topic)
-        stream_of(client)._tasks[1].cancel()  # Without its writer, the message stays queued.
+        stream_of(client)._tasks[-1].cancel()  # Without its writer, the message stays queued.
         await client.publish(topic, "queued", confirm="none")
         line.cut()
         await client.flush()

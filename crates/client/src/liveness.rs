@@ -25,6 +25,7 @@ const CHECK: Duration = Duration::from_millis(2_500);
 const SILENT_CHECKS_MAX: u32 = 4;
 const SILENCE_MAX: Duration = CHECK.saturating_mul(SILENT_CHECKS_MAX);
 const PING_IDS: u64 = FENCE_IDS / 2;
+const EMPTY_FRAME: &[u8] = &[0; PREFIX_LEN];
 
 /// The pings of one stream. Its reader and its writer share them.
 #[derive(Debug)]
@@ -68,6 +69,10 @@ impl State {
 impl Pings {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self { state: Mutex::default(), clock: BootClock::new() })
+    }
+
+    pub(crate) fn send_empty_frame(&self) {
+        self.state.lock().queue(Bytes::from_static(EMPTY_FRAME));
     }
 
     /// Returns false if the reply is not that of a ping.
@@ -153,7 +158,7 @@ impl Liveness {
                     state.ping();
                     arrivals.note_ping();
                 }
-                (true, false) => state.queue(Bytes::from_static(&[0; PREFIX_LEN])),
+                (true, false) => state.queue(Bytes::from_static(EMPTY_FRAME)),
                 (false, _) => {}
             }
         }

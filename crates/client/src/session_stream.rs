@@ -3,10 +3,12 @@
 //! A node starts its response before the hello. So a client finds a running node first, and sends
 //! its hello only to that one.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use tokio::time::timeout;
 use tonic::Status;
 use tonic::transport::Channel;
 use waxwing_base::grpc::messages;
@@ -26,6 +28,9 @@ use crate::session::GoAway;
 pub(crate) const PROXY_CLOSES: &str = "the proxy closes the connection";
 /// Requests an empty frame, because a proxy may pass the headers of a response only with data.
 const EARLY_FRAME_HEADER: &str = "x-waxwing-early-frame";
+/// The time without a response until the client sends an empty frame, because a proxy may pass a
+/// request only with data.
+const FLUSH_PROXY: Duration = Duration::from_millis(500);
 /// The silence before an HTTP/2 ping. It occurs only while the client does not read the stream,
 /// because the client otherwise pings with a request every 5 seconds.
 const HTTP2_PING: Duration = Duration::from_secs(7);
@@ -68,10 +73,17 @@ impl SessionStream {
             let channel = channel.map_err(|error| Status::unavailable(reason(&error)))?;
             let mut metadata = options.metadata();
             metadata.insert(EARLY_FRAME_HEADER, 1.into());
-            Ok::<_, Status>((connect::open(channel.clone(), &metadata, source).await?, channel))
+            let mut response = pin!(connect::open(channel.clone(), &metadata, source));
+            let reader = if let Ok(reader) = timeout(FLUSH_PROXY, &mut response).await {
+                reader
+            } else {
+                pings.send_empty_frame();
+                response.await
+            };
+            Ok::<_, Status>((reader?, channel))
         });
         let limit = if *repeat == 0 { options.timeout } else { options.timeout.min(DIAL_MAX) };
-        let opened = tokio::time::timeout(limit, opening).await;
+        let opened = timeout(limit, opening).await;
         let (reader, channel) =
             opened.map_err(|_| Status::unavailable(step.lock().too_late()))??;
         let (liveness, failure) = (None, None);

@@ -26,6 +26,8 @@ class Proxy:
         self.address = f"{self._host}:{port}"
         #: For TLS in nginx: the path of a certificate and its key, without their suffixes.
         self.certificate: Path | None = None
+        #: For haproxy: a further line in its section for gRPC.
+        self.rule = ""
         self._process: subprocess.Popen[bytes] | None = None
 
     def _settings(self) -> str:
@@ -43,6 +45,7 @@ class Proxy:
             text = (DEPLOY / "haproxy.cfg").read_text().partition("listen redis")[0]
             text = f"global\n maxconn 100\n hard-stop-after {GRACE}s\n{text}"
             text = text.replace("bind :", f"bind {self._host}:")
+            text = text.replace("listen grpc\n", f"listen grpc\n {self.rule}\n")
         if path := self.certificate:
             files = f"ssl_certificate {path}.pem; ssl_certificate_key {path}.key;"
             text = text.replace("http2 so_keepalive=5s:2s:3;", f"ssl http2; {files}", 1)

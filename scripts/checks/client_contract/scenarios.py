@@ -332,6 +332,17 @@ def tls_of_a_proxy_delays_no_connect(run: Run) -> None:
     receives(client, "news", ["0"])
 
 
+@through("haproxy")
+def proxy_may_wait_for_a_request_body(run: Run) -> None:
+    assert run.proxy
+    run.proxy.rule = "http-request wait-for-body time 60s at-least 1"
+    (a,) = run.start("a")
+    client = run.client(a, timeout=4)
+    client("subscribe news")
+    publish_all(client, "news", ["0"])
+    receives(client, "news", ["0"])
+
+
 @scenario
 def late_connection_opens_one_session(run: Run) -> None:
     """Each connection is as late as with a dead name server."""

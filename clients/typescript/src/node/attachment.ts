@@ -24,7 +24,10 @@ const QUEUED_MAX = 1 << 20;
 const EXPIRY_STEP = 50;
 /** Requests an empty frame, because a proxy may pass the headers of a response only with data. */
 const EARLY_FRAME = { 'x-waxwing-early-frame': '1' };
-/** Milliseconds until a ping replaces that frame, which nodes before 0.7.0 don't send. */
+/**
+ * Milliseconds until a ping replaces that frame, which nodes before 0.7.0 don't send. The client then
+ * also sends an empty frame, because a proxy may pass a request only with data.
+ */
 const FLUSH_PROXY = 500;
 
 type Body = Omit<DeepPartial<Request>, 'id'>;
@@ -156,7 +159,10 @@ export class Attachment {
       this.frameMax = Number(headers['waxwing-frame-max']) || FRAME_MAX;
       if (Number(headers[':status']) === 200 && !('grpc-status' in headers)) started.resolve();
     });
-    const timer = setTimeout(() => this.connection.flushProxy(), FLUSH_PROXY);
+    const timer = setTimeout(() => {
+      this.stream?.write(Buffer.alloc(PREFIX));
+      this.connection.flushProxy();
+    }, FLUSH_PROXY);
     await Promise.race([started.promise, this.welcome.promise]).finally(() => clearTimeout(timer));
   }
 

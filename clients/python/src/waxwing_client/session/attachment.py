@@ -7,6 +7,7 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -43,6 +44,8 @@ _HELD_MAX = 32 << 20
 
 #: Requests an empty frame, because a proxy may pass the headers of a response only with data.
 _EARLY_FRAME = "x-waxwing-early-frame", "1"
+#: Seconds without a response until the client sends an empty frame.
+_FLUSH_PROXY = 0.5
 _PING = pb.WatchRequest(topic="_waxwing_ping")
 
 Action = Callable[[], None]
@@ -111,7 +114,7 @@ class Attachment:
         self.reached: asyncio.Future[WaxwingError | None] = self._loop.create_future()
         self._call: Any = None
         self._welcome: asyncio.Future[pb.Welcome] = self._loop.create_future()
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks: list[asyncio.Task[Any]] = []
         self._ids = 0
         #: Messages that request no reply, and how many of them the node certainly has.
         self._one_way = self._confirmed = 0
@@ -441,7 +444,7 @@ class Attachment:
     async def _read(self, call: Any) -> None:
         self.failure = NoNodeError("the connection was closed", code="no_node")
         try:
-            self._on_headers(await call.initial_metadata())
+            self._on_headers(await self._await_headers(call))
             while (message := await call.read()) is not aio.EOF:
                 if not (data := self._liveness.receive(message)):
                     continue
@@ -459,6 +462,16 @@ class Attachment:
             self.failure = NoNodeError("the answer is invalid; check the proxy", code="no_node")
         finally:
             self._finish()
+
+    async def _await_headers(self, call: Any) -> aio.Metadata:
+        """A proxy may pass a request only with data, so an empty frame follows a silence."""
+        headers = asyncio.create_task(call.initial_metadata())
+        self._tasks.append(headers)
+        await asyncio.wait([headers], timeout=_FLUSH_PROXY)
+        if not headers.done():
+            with suppress(RpcError, asyncio.InvalidStateError):  # The next read raises the cause.
+                await call.write(b"")
+        return await headers
 
     def _on_headers(self, headers: aio.Metadata) -> None:
         self._frame_max = reported_max(headers)
