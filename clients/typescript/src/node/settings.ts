@@ -87,7 +87,7 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
     return found;
   };
   const isSecure = pinned || (options.tls ?? (ca || options.cert));
-  const roots = ca ?? (pinned ? undefined : process.env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH']); // as gRPC's libraries
+  const roots = ca || (pinned ? undefined : process.env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH']); // as gRPC's libraries
   const tls = isSecure ? fromFiles([roots, options.cert, options.certKey], readTls, warn) : undefined;
   const namespace = checkTenant(options.namespace?.trim() || undefined);
   return {
@@ -103,7 +103,7 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
 }
 
 function check(tls: Tls): void {
-  if (tls.ca && !tls.ca.includes('-----BEGIN CERTIFICATE')) {
+  if (tls.ca && !/-----BEGIN (TRUSTED )?CERTIFICATE/.test(tls.ca.toString())) {
     throw new WaxwingError('invalid', 'ca: the file contains no certificate in PEM format');
   }
   try {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import dns from 'node:dns/promises';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { createServer } from 'node:net';
 import { after, before, test } from 'node:test';
@@ -140,6 +140,17 @@ test('settings come from the environment', async () => {
     } finally {
       Object.keys(used).forEach((name) => delete process.env[name]);
     }
+  }
+});
+
+test("gRPC's file of roots replaces a missing authority", async (t) => {
+  const file = `${secure.ca}.trusted`;
+  writeFileSync(file, readFileSync(secure.ca, 'utf8').replaceAll(' CERTIFICATE-', ' TRUSTED CERTIFICATE-'));
+  t.after(() => delete process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH);
+  for (const [roots, ca] of [[secure.ca], [secure.ca, ''], [file]]) {
+    process.env.GRPC_DEFAULT_SSL_ROOTS_FILE_PATH = roots;
+    const client = await connect(secure.grpc[0], { tls: true, ca, keyFile: secure.keyFile });
+    await assert.doesNotReject(client.publish('news', 'hello').finally(() => client.close()));
   }
 });
 
