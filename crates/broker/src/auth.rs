@@ -145,8 +145,8 @@ impl Authenticator {
     }
 
     /// Replaces the access policy. Returns the namespaces in which it may have closed topics, or
-    /// `None` if clients need no key. Only the quotas of the `changed` namespaces differ, or any
-    /// quota with `None`.
+    /// `None` if clients need no key. `changed` lists the namespaces whose quotas may differ.
+    /// Without it, any quota may differ.
     pub(crate) fn replace_policy(
         &self,
         access: &Arc<AccessPolicy>,

@@ -14,8 +14,8 @@ use super::Replicator;
 use super::codec::Frame;
 use super::shard::Shards;
 
-/// An answer lets the lingers end that are due up to this long after its mark. So it usually
-/// arrives before they are due.
+/// A node sends its mark this long before a linger ends, so that the answer usually arrives in
+/// time. The answer covers all lingers that end within this time after the mark.
 pub(super) const LEAD: Duration = Duration::from_millis(300);
 /// Version 0.6.0 can drop the answer to a mark when it receives the next one.
 const REPEAT_AFTER: Duration = Duration::from_secs(1);
@@ -45,8 +45,8 @@ struct OpenMark {
     backlog: Backlog,
 }
 
-/// This node's last operation in each shard that a frame must follow. `None` while the shard is
-/// adopting.
+/// For each shard, the counter of the last operation that this node must send before a mark or an
+/// answer. `None` until the shard has finished its adoptions.
 #[derive(Debug, Default)]
 struct Backlog([Option<u64>; SHARDS]);
 

@@ -62,7 +62,7 @@ impl RouterHandle {
         self.0.registry.meters()
     }
 
-    /// Like `report`, but values of mailboxes are up to a second old on any node.
+    /// Like `report`, but never visits mailboxes. Their values are up to a second old.
     pub fn recent_report(&self) -> RouterReport {
         let (mailboxes, gaps) = (self.0.mailboxes.read().len() as u64, *self.0.gaps.lock());
         let (mailbox_bytes, slow_mailboxes) = {

@@ -207,7 +207,12 @@ pub const TABLE: &[Metric] = {
         row(n::SLOW_SESSIONS, Gauge, &[], "Sessions whose queue is over half full."),
         row(n::GROUP_MEMBERS, Gauge, &[], "Members of groups."),
         row(n::GROUP_WAITING, Gauge, &[], "Messages that wait for a member of their group."),
-        row(n::GROUP_OLDEST, Gauge, &[], "Age of the oldest message that waits for a member."),
+        row(
+            n::GROUP_OLDEST,
+            Gauge,
+            &[],
+            "Age of the oldest message that waits for a member, in the 1,000 oldest queues.",
+        ),
         row(n::MEMORY_LIMIT, Gauge, &[], "Memory that this node may use. 0 if it has no limit."),
         row(
             n::MEMORY_SHED,

@@ -89,8 +89,8 @@ impl Scheduler {
         std::task::Wake::wake(task);
     }
 
-    /// The longest time since the last call in which a runner with work has chosen no task. One
-    /// task has run or waited for a lock so long, or the runner had no thread.
+    /// The longest interval between two choices of a task by a busy runner, since the last call.
+    /// The cause is a task that ran long or waited for a lock, or a runner without a thread.
     pub fn take_longest_delay(&self) -> Duration {
         std::mem::take(&mut self.0.state.lock().runners.longest_delay)
     }

@@ -112,7 +112,8 @@ impl Broker {
         changes: Option<&BTreeSet<AccessChange>>,
     ) -> Option<usize> {
         let shared = &self.shared;
-        // The first entry ends the tokens of all other namespaces.
+        // A policy without quotas allows every namespace. The first quota makes the tokens of all
+        // other namespaces invalid, so all clients need a check.
         let had_quotas = !shared.authenticator.policy()?.quotas().is_empty();
         let changes = changes.filter(|_| had_quotas || access.quotas().is_empty());
         let names = changes.and_then(changed_namespaces);
@@ -260,5 +261,23 @@ mod tests {
             clients.remove(auth, client);
         }
         assert!(clients.keys.is_empty());
+    }
+
+    #[test]
+    fn changed_namespace_affects_only_its_tokens() {
+        let mut clients = ByKey::default();
+        for (name, client) in [("a", 1), ("b", 2)] {
+            clients.tokens.insert(Namespace::parse(name).unwrap(), [client].into());
+        }
+        for (change, expected) in [
+            (AccessChange::Namespace("a".into()), &[1][..]),
+            (AccessChange::Namespace("team-*".into()), &[1, 2]),
+            (AccessChange::Tokens, &[1, 2]),
+            (AccessChange::KeyRevoked("k".into()), &[]),
+        ] {
+            let mut affected = clients.affected(Some(&[change.clone()].into()));
+            affected.sort_unstable();
+            assert_eq!(affected, expected, "{change:?}");
+        }
     }
 }

@@ -187,7 +187,7 @@ impl HistoryService {
     ) -> Option<Part> {
         let lock = || self.registry.history().copies.lock();
         let copies = loop {
-            // The log has deleted messages until its passes are finished.
+            // The log still holds deleted messages until its passes finish.
             if let Some(all) =
                 Some(lock()).filter(|all| !all.log(copy.start).is_some_and(|it| it.0.has_passes()))
             {

@@ -117,7 +117,7 @@ impl HistoryService {
         });
         let (notes, mut copies) = (storing.notes.lock(), history.copies.lock());
         let Some(log) = copies.log_mut(start) else { return };
-        // Each deletion is a pass, and the log's own items have had theirs.
+        // Each earlier deletion costs a pass, so skip them if the log has all these items already.
         let first = first.filter(|_| items.upto > log.upto());
         if storing.is_shared() {
             log.restore(items, &rules);

@@ -260,7 +260,7 @@ impl Writer<'_> {
             (&self.service.registry.history().copies, LogChanges::default());
         loop {
             let (rules, topics) = self.service.storing.rules.lock().clone();
-            // The log has deleted messages until its passes are finished.
+            // The log still holds deleted messages until its passes finish.
             let take = |log: &mut Log| {
                 log.continue_passes() || log.take_changes(&rules, &topics, u64::MAX, &mut changes)
             };

@@ -16,7 +16,8 @@ impl Tracker {
         self.lingers_end_until = Some(until);
     }
 
-    /// The first deadline that waits for `end_lingers_until`, once the earlier ones are handled.
+    /// The earliest end of a linger, if it waits for `end_lingers_until`. `None` if there is no
+    /// linger, or if the earliest one may end.
     pub fn waiting_linger(&self) -> Option<Time> {
         self.lingers.next().filter(|at| self.linger_time(*at) < *at)
     }

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn only_mailboxes_with_news_are_active() {
+    fn entry_gap_or_close_activates_mailbox() {
         let (mut list, all) = filled(10_000);
         assert!(active(&list).is_empty());
         all[7].push_event(Bytes::from_static(b"waits"));
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn idle_time_is_no_stall() {
+    fn entry_after_long_idle_keeps_mailbox_open() {
         let (_list, all) = filled(1);
         let limit = Duration::from_secs(30);
         all[0].close_if_stalled(Time::from_millis(1_000), limit);

@@ -1,7 +1,7 @@
 //! Marks: a quiet topic sends its position to its subscribers from time to time. Positions then
 //! stay valid although old messages are evicted.
 //!
-//! Invariant: a topic gets a mark before half of its own age has passed, whatever the rules of
+//! Invariant: a topic gets a mark at least twice within its own age limit, whatever the rules of
 //! other topics are.
 
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::{Batch, Origin};
 /// The longest period is 2 to this power in seconds. It visits one stripe each second.
 const EXPONENT_MAX: u32 = STRIPES.ilog2();
 
-/// A set of periods for marks. Each is a power of two in seconds, and has the bit of that value.
+/// A set of intervals between marks. Bit n stands for a period of 2^n seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Periods(u16);
 
@@ -80,7 +80,7 @@ impl Registry {
     }
 
     /// Sends a mark to all subscribers that have everything, apart from Redis clients. The topic's
-    /// lock is free after each `SLICE` of them.
+    /// lock is free after each `registry::SLICE` of them.
     fn push_mark(&self, topic: &Topic, origin: &Arc<Origin>, now: Time) {
         let (mut from, mut more) = (0, true);
         while more {

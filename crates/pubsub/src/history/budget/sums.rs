@@ -24,8 +24,8 @@ pub(in crate::history) struct NamespaceSums {
 }
 
 impl NamespaceSums {
-    /// Calculates at most a slice of sums. Returns false if no sum is too low afterwards, and the
-    /// largest one is exact.
+    /// Calculates at most a slice of sums. Returns whether another call is needed. After `false`,
+    /// no sum is too low, and the largest one is exact.
     pub(super) fn update(&mut self, logs: &mut [HeldLog<'_>]) -> bool {
         let after = self.checked.as_ref().map_or(Unbounded, Excluded);
         self.checked = self.by_name.range((after, Unbounded)).next().map(|(name, _)| name.clone());

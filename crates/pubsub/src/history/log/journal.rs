@@ -45,8 +45,8 @@ pub struct LogChanges {
     pub rows: BTreeMap<u64, Option<Item>>,
     /// Whether `rows` has all changes.
     pub is_complete: bool,
-    /// Whether `rows` may concern earlier items. Otherwise the caller may write them without the
-    /// header, although they are not complete.
+    /// Whether `rows` may change or remove rows that the store has. If false, `rows` has only new
+    /// items, and the caller may write them without the header before `is_complete` is set.
     pub has_earlier: bool,
     /// Keys of new batches. They can outlive their messages.
     pub keys: Vec<(Namespace, KeyUse)>,

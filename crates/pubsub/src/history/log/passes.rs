@@ -1,8 +1,8 @@
 //! Changes that concern many topics: deletions in a namespace, new rules, and the eviction of all
 //! messages. Each is a *pass*, which visits the topics in slices.
 //!
-//! The first slice follows at once, so a small log never has a pass. `Log::continue_passes` handles
-//! the others.
+//! The first slice runs at once unless an earlier pass is unfinished. So a pass over a small log
+//! ends in the call that begins it. `Log::continue_passes` handles the other slices.
 //!
 //! Invariant: all passes visit a topic before it gets a later item, or is read (`finish_topic`). So
 //! a pass seems to happen in one step.

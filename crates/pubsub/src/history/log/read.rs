@@ -16,7 +16,7 @@ const ANSWER_MAX: usize = 7 << 20;
 
 impl Log {
     /// Messages of a topic, as far as they are newer than `since`. For a number of messages,
-    /// returns the newest ones.
+    /// returns the newest ones. Call `finish_topic` first, or the result can have deleted messages.
     pub fn read(&self, topic: &Topic, since: &Since, bytes_max: usize) -> TopicItems {
         Self::read_all(&[self], topic, since, bytes_max).pop().unwrap_or_default()
     }

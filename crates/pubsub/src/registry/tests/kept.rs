@@ -258,7 +258,7 @@ fn marks_reach_subscribers_that_have_everything() {
 }
 
 #[test]
-fn each_topic_has_the_pace_of_its_rule() {
+fn marks_follow_each_topics_age_limit() {
     let registry = registry();
     let rule = |glob, seconds| {
         let age = std::time::Duration::from_secs(seconds);
