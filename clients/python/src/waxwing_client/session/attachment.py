@@ -465,7 +465,7 @@ class Attachment:
 
     async def _await_headers(self, call: Any) -> aio.Metadata:
         """A proxy may pass a request only with data, so an empty frame follows a silence."""
-        headers = asyncio.create_task(call.initial_metadata())
+        headers: asyncio.Task[aio.Metadata] = asyncio.create_task(call.initial_metadata())
         self._tasks.append(headers)
         await asyncio.wait([headers], timeout=_FLUSH_PROXY)
         if not headers.done():
