@@ -58,7 +58,7 @@ export interface Settings {
 
 /** Timers can't wait more seconds. */
 export const TIMEOUT_MAX = 2_000_000;
-const CERTIFICATES = /-----BEGIN CERTIFICATE.*?(END CERTIFICATE-----|$)/gs;
+const CERTIFICATES = /-----BEGIN (TRUSTED )?CERTIFICATE.*?(END \1CERTIFICATE-----|$)/gs;
 
 export function readSettings(addresses: readonly string[], options: ConnectOptions): Settings {
   checkValues(options, ['linger', 'timeout', 'onUnconfirmed']);
@@ -103,7 +103,7 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
 }
 
 function check(tls: Tls): void {
-  if (tls.ca && !/-----BEGIN (TRUSTED )?CERTIFICATE/.test(tls.ca.toString())) {
+  if (tls.ca && !tls.ca.toString().match(CERTIFICATES)) {
     throw new WaxwingError('invalid', 'ca: the file contains no certificate in PEM format');
   }
   try {

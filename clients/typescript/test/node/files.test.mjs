@@ -30,7 +30,8 @@ test('only good files replace the last ones', async (t) => {
 
   for (const file of [ca, cert, certKey, keyFile]) {
     const good = readFileSync(file);
-    for (const bad of ['', '-----BEGIN CERTIFICATE-----\ntop secret', undefined]) {
+    const damaged = ['', 'TRUSTED '].map((kind) => `-----BEGIN ${kind}CERTIFICATE-----\ntop secret`);
+    for (const bad of ['', ...damaged, undefined]) {
       if (bad === undefined) rmSync(file);
       else writeFileSync(file, bad);
       for (let turn = 0; turn < 2; turn += 1) {
