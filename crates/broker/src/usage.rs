@@ -52,6 +52,8 @@ pub(crate) struct NamespaceUsage {
     has_rules: AtomicBool,
     /// Whether a rule names a handler.
     has_handlers: AtomicBool,
+    /// Whether the quota can lower the node's limits.
+    has_limits: AtomicBool,
     sessions: AtomicU64,
     /// Attachments of Redis clients.
     redis: AtomicU64,
@@ -203,12 +205,17 @@ fn have_handlers(quota: &Quota) -> bool {
     quota.rules.as_ref().is_some_and(|rules| rules.have_handlers())
 }
 
+const fn has_limits(quota: &Quota) -> bool {
+    quota.payload.is_some() || quota.presences.is_some() || !quota.patterns
+}
+
 impl NamespaceUsage {
     fn new(quota: Arc<Quota>) -> Self {
         let has_rate = AtomicBool::new(quota.has_rate());
         let is_counting = AtomicBool::new(quota.has_rate());
         let has_rules = AtomicBool::new(quota.rules.is_some());
         let has_handlers = AtomicBool::new(have_handlers(&quota));
+        let has_limits = AtomicBool::new(has_limits(&quota));
         let (messages, bytes) = (None, None);
         let state = UsageState { quota, messages, bytes, watches: 0, published: 0, limits: None };
         Self {
@@ -218,6 +225,7 @@ impl NamespaceUsage {
             is_counting,
             has_rules,
             has_handlers,
+            has_limits,
             sessions: AtomicU64::new(0),
             redis: AtomicU64::new(0),
             subscriptions: AtomicU64::new(0),
@@ -257,6 +265,7 @@ impl NamespaceUsage {
         self.has_rate.store(quota.has_rate(), Ordering::Relaxed);
         self.has_rules.store(quota.rules.is_some(), Ordering::Relaxed);
         self.has_handlers.store(have_handlers(&quota), Ordering::Relaxed);
+        self.has_limits.store(has_limits(&quota), Ordering::Relaxed);
         state.quota = quota;
         state.limits = None;
         self.set_counting(&state);
@@ -286,16 +295,16 @@ impl NamespaceUsage {
 
     /// The lower of the node's limits and the quota.
     pub(crate) fn limits(&self, of_node: Arc<Limits>) -> Arc<Limits> {
+        if !self.has_limits.load(Ordering::Relaxed) {
+            return of_node;
+        }
         let mut state = self.state.lock();
         if let Some((of, narrow)) = &state.limits
-            && Arc::ptr_eq(of, &of_node)
+            && *of == of_node
         {
             return narrow.clone();
         }
         let Quota { payload, presences, patterns, .. } = *state.quota;
-        if payload.is_none() && presences.is_none() && patterns {
-            return of_node;
-        }
         let narrow = Arc::new(Limits {
             payload: payload.map_or(of_node.payload, |most| most.min(of_node.payload)),
             namespace_presences: presences

@@ -2,6 +2,7 @@
 //! `docs/reference/limits.md` and in the status.
 
 mod declare;
+mod handle;
 
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use waxwing_base::types::topic::TOPIC_LEN_CEILING;
 
 use crate::table::{DAY, GIB, KIB, MEMBERS_MAX, MIB};
 use declare::limits;
+pub use handle::LimitsHandle;
 
 /// Upper limits for `payload` and `headers`. A link carries such a message in one frame. It must
 /// stay below `link::FRAME_LEN_MAX`, or it would end every link that carries it.
@@ -246,23 +248,4 @@ limits! {
         about "Members of the cluster, including those that are down.",
         at_limit "the next one is refused.",
         setting count(1..=MEMBERS_MAX) needs_restart;
-}
-
-/// The current limits, which a reload replaces. Reading takes a lock and a reference count, so read
-/// them once per batch and not once per message.
-#[derive(Debug, Clone, Default)]
-pub struct LimitsHandle(std::sync::Arc<parking_lot::RwLock<std::sync::Arc<Limits>>>);
-
-impl LimitsHandle {
-    pub fn new(limits: Limits) -> Self {
-        Self(std::sync::Arc::new(parking_lot::RwLock::new(std::sync::Arc::new(limits))))
-    }
-
-    pub fn get(&self) -> std::sync::Arc<Limits> {
-        self.0.read().clone()
-    }
-
-    pub fn set(&self, limits: Limits) {
-        *self.0.write() = std::sync::Arc::new(limits);
-    }
 }
