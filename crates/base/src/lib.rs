@@ -4,6 +4,7 @@
 pub mod app;
 pub mod backoff;
 pub mod clock;
+pub mod counters;
 pub mod date;
 pub mod dotenv;
 pub mod glob;

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 use smallvec::SmallVec;
+use waxwing_base::counters::Counters;
 use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{Pattern, Time, Topic};
 
@@ -70,6 +71,8 @@ pub struct Delivery {
     to_http: u32,
     /// Result for each send queue, in the order of `Targets`.
     pub send_queues: SmallVec<[PushOutcome; 8]>,
+    /// The batch, if there are send queues.
+    pub sent: Option<Arc<Batch>>,
     /// A mailbox that is over half full and makes progress. Publishers should wait for it.
     pub slow: Option<Arc<Mailbox>>,
 }
@@ -91,11 +94,10 @@ pub struct Registry {
     keeping: RwLock<()>,
     topics: AtomicU64,
     subscriptions: AtomicU64,
-    delivered: AtomicU64,
-    /// Included in `delivered`.
-    delivered_each_match: AtomicU64,
-    delivered_to_web: AtomicU64,
-    delivered_to_http: AtomicU64,
+    /// Topics with more than `SLICE` subscribers.
+    large_topics: AtomicU64,
+    /// All delivered messages, and those of them for each match, for the web and for HTTP.
+    delivered: Counters<4>,
     dropped: AtomicU64,
     meters: Meters,
     history: History,
@@ -124,10 +126,8 @@ impl Registry {
             numbers: AtomicU64::new(1),
             topics: AtomicU64::new(0),
             subscriptions: AtomicU64::new(0),
-            delivered: AtomicU64::new(0),
-            delivered_each_match: AtomicU64::new(0),
-            delivered_to_web: AtomicU64::new(0),
-            delivered_to_http: AtomicU64::new(0),
+            large_topics: AtomicU64::new(0),
+            delivered: Counters::default(),
             dropped: AtomicU64::new(0),
             meters: Meters::default(),
             history: History::new(start),
@@ -166,6 +166,9 @@ impl Registry {
             self.namespace_topics.add(topic);
             self.note_period(topic);
         }
+        if added && entry.subscribers.len() == SLICE + 1 {
+            self.large_topics.fetch_add(1, Ordering::Relaxed);
+        }
         self.subscriptions.fetch_add(u64::from(added), Ordering::Relaxed);
         added
     }
@@ -179,6 +182,9 @@ impl Registry {
             mailbox.forget_behind(topic);
         }
         self.subscriptions.fetch_sub(u64::from(removed), Ordering::Relaxed);
+        if removed && entry.subscribers.len() == SLICE {
+            self.large_topics.fetch_sub(1, Ordering::Relaxed);
+        }
         if removed && entry.subscribers.is_empty() {
             self.namespace_topics.remove(topic);
         }
@@ -186,6 +192,13 @@ impl Registry {
             self.remove_topic(&mut stripe, topic);
         }
         removed
+    }
+
+    /// Whether a push to the topic needs slices. Takes no lock on a node without such topics.
+    #[inline]
+    pub fn is_large(&self, topic: &Topic) -> bool {
+        self.large_topics.load(Ordering::Relaxed) > 0
+            && self.stripe(topic).lock().get(topic).is_some_and(TopicEntry::needs_slices)
     }
 
     /// Removes a topic without subscribers.

@@ -4,6 +4,8 @@
 use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash};
+use std::net::IpAddr;
+use std::sync::Arc;
 
 use foldhash::fast::{FixedState, RandomState};
 use waxwing_base::shrink::shrink_map;
@@ -26,6 +28,13 @@ pub trait SplitKey: Eq + Hash {
 impl SplitKey for SessionId {}
 impl SplitKey for str {}
 impl SplitKey for Box<str> {}
+impl SplitKey for IpAddr {}
+
+impl<K: SplitKey + ?Sized> SplitKey for Arc<K> {
+    fn split_hash(&self) -> u64 {
+        K::split_hash(self)
+    }
+}
 
 impl SplitKey for u64 {
     fn split_hash(&self) -> u64 {
@@ -49,6 +58,16 @@ pub struct SplitMap<K, V> {
 impl<K, V> Default for SplitMap<K, V> {
     fn default() -> Self {
         Self { parts: Box::new([HashMap::default()]), len: 0 }
+    }
+}
+
+impl<K: SplitKey, V> FromIterator<(K, V)> for SplitMap<K, V> {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(pairs: I) -> Self {
+        let mut map = Self::default();
+        for (key, value) in pairs {
+            map.insert(key, value);
+        }
+        map
     }
 }
 
@@ -93,6 +112,18 @@ impl<K: SplitKey, V> SplitMap<K, V> {
         K: Borrow<Q>,
     {
         self.parts[self.index_of(key)].get_mut(key)
+    }
+
+    pub fn contains_key<Q: SplitKey + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.get(key).is_some()
+    }
+
+    /// Does nothing if the key is missing.
+    pub fn modify(&mut self, key: &K, change: impl FnOnce(&mut V)) {
+        self.get_mut(key).map(change);
     }
 
     /// The value of the key. `new` creates a missing one.

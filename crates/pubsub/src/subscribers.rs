@@ -4,8 +4,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use waxwing_base::shrink::{shrink_list, shrink_map};
+use waxwing_base::shrink::shrink_list;
 
+use super::split_map::{SplitKey, SplitMap};
 use super::{Batch, Mailbox};
 
 /// Up to this length, searching the list is as fast as an index.
@@ -15,14 +16,16 @@ const INDEX_FROM: usize = 16;
 pub(super) struct Subscribers {
     list: List,
     /// Position of each mailbox by its id. Only long lists have an index.
-    #[expect(
-        clippy::box_collection,
-        reason = "most topics have no index, so the field must be small"
-    )]
-    index: Option<Box<HashMap<u64, u32>>>,
+    index: Option<Box<SplitMap<MailboxId, u32>>>,
     /// Created when the topic first needs slices.
     slices: Option<Box<SlicedPush>>,
 }
+
+/// The ids are consecutive, so they need a hash.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct MailboxId(u64);
+
+impl SplitKey for MailboxId {}
 
 /// Most topics have one subscriber, which needs no memory of its own.
 #[derive(Debug)]
@@ -99,7 +102,7 @@ impl Subscribers {
 
     pub(super) fn position(&self, mailbox: u64) -> Option<usize> {
         match &self.index {
-            Some(index) => index.get(&mailbox).map(|&at| at as usize),
+            Some(index) => index.get(&MailboxId(mailbox)).map(|&at| at as usize),
             None => self.as_slice().iter().position(|one| one.id() == mailbox),
         }
     }
@@ -112,10 +115,10 @@ impl Subscribers {
         let at = u32::try_from(self.len()).expect("fewer than 4 billion subscribers");
         self.list.push(mailbox.clone());
         if let Some(index) = &mut self.index {
-            index.insert(mailbox.id(), at);
+            index.insert(MailboxId(mailbox.id()), at);
         } else if self.len() > INDEX_FROM {
             let all = self.as_slice().iter().enumerate();
-            let index = all.map(|(at, one)| (one.id(), at as u32)).collect();
+            let index = all.map(|(at, one)| (MailboxId(one.id()), at as u32)).collect();
             self.index = Some(Box::new(index));
         }
         true
@@ -132,17 +135,16 @@ impl Subscribers {
             let last_pushed = *cursor as usize;
             self.list.swap(at, last_pushed);
             if let Some(index) = &mut self.index {
-                index.insert(self.list.as_slice()[at].id(), at as u32);
+                index.insert(MailboxId(self.list.as_slice()[at].id()), at as u32);
             }
             at = last_pushed;
         }
         self.list.swap_remove(at);
         if let Some(index) = &mut self.index {
-            index.remove(&mailbox);
+            index.remove(&MailboxId(mailbox));
             if let Some(moved) = self.list.as_slice().get(at) {
-                index.insert(moved.id(), at as u32);
+                index.insert(MailboxId(moved.id()), at as u32);
             }
-            shrink_map(index);
         }
         true
     }
@@ -159,19 +161,24 @@ impl Subscribers {
         (slices.cursor, slices.batch) = (Some(0), batch);
     }
 
-    /// The next slice of at most `most` mailboxes. Returns `None` and ends the push after the last
-    /// slice.
-    pub(super) fn next_slice(&mut self, most: usize) -> Option<&[Arc<Mailbox>]> {
-        let slices = self.slices.as_mut()?;
-        let start = slices.cursor? as usize;
-        let list = self.list.as_slice();
-        if start >= list.len() {
-            (slices.cursor, slices.batch) = (None, None);
-            return None;
-        }
+    /// The next slice of at most `most` mailboxes. Call `end_if_pushed` after it.
+    pub(super) fn next_slice(&mut self, most: usize) -> &[Arc<Mailbox>] {
+        let Some(cursor) = self.slices.as_mut().and_then(|it| it.cursor.as_mut()) else {
+            return &[];
+        };
+        let (list, start) = (self.list.as_slice(), *cursor as usize);
         let end = list.len().min(start + most);
-        slices.cursor = Some(u32::try_from(end).expect("fewer than 4 billion subscribers"));
-        Some(&list[start..end])
+        *cursor = u32::try_from(end).expect("fewer than 4 billion subscribers");
+        &list[start..end]
+    }
+
+    /// Ends the push after its last slice. Returns whether it has ended.
+    pub(super) fn end_if_pushed(&mut self) -> bool {
+        let is_pushed = self.cursor().is_none_or(|cursor| cursor >= self.len());
+        if let Some(slices) = self.slices.as_mut().filter(|_| is_pushed) {
+            (slices.cursor, slices.batch) = (None, None);
+        }
+        is_pushed
     }
 
     #[inline]
@@ -195,8 +202,8 @@ impl Subscribers {
         let Some(at) = self.position(mailbox).filter(|at| *at >= cursor) else { return };
         self.list.swap(at, cursor);
         if let Some(index) = &mut self.index {
-            index.insert(self.list.as_slice()[at].id(), at as u32);
-            index.insert(mailbox, cursor as u32);
+            index.insert(MailboxId(self.list.as_slice()[at].id()), at as u32);
+            index.insert(MailboxId(mailbox), cursor as u32);
         }
         if let Some(slices) = &mut self.slices {
             slices.cursor = Some(cursor as u32 + 1);
@@ -315,11 +322,14 @@ mod tests {
                         pushed.retain(|one| *one != id);
                     }
                     Op::LeaveOut(id) => subscribers.leave_out(id),
-                    Op::Slice => pushed.extend(subscribers.next_slice(4).into_iter().flatten().map(|one| one.id())),
+                    Op::Slice => {
+                        pushed.extend(subscribers.next_slice(4).iter().map(|one| one.id()));
+                        subscribers.end_if_pushed();
+                    }
                 }
             }
-            while let Some(slice) = subscribers.next_slice(4) {
-                pushed.extend(slice.iter().map(|one| one.id()));
+            while !subscribers.end_if_pushed() {
+                pushed.extend(subscribers.next_slice(4).iter().map(|one| one.id()));
             }
             for id in stayed {
                 prop_assert_eq!(pushed.iter().filter(|&&one| one == id).count(), 1, "mailbox {}", id);

@@ -6,11 +6,12 @@
 //! Invariant: a namespace keeps its meter and its place in the order until the node stops.
 
 use std::hash::{BuildHasher as _, Hasher as _};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use waxwing_base::counters::Counters;
 use waxwing_base::types::{Namespace, Time};
 
 use crate::{Batch, Messages};
@@ -47,10 +48,8 @@ impl std::ops::AddAssign for Totals {
 /// The counters of one namespace.
 #[derive(Debug, Default)]
 pub struct Meter {
-    published: AtomicU64,
-    published_bytes: AtomicU64,
-    delivered: AtomicU64,
-    delivered_bytes: AtomicU64,
+    /// Published messages and their bytes, then delivered messages and their bytes.
+    counters: Counters<4>,
     connections: Mutex<Connections>,
 }
 
@@ -72,17 +71,15 @@ impl Connections {
 
 impl Meter {
     pub fn count_published(&self, messages: &Messages) {
-        self.published.fetch_add(messages.len() as u64, Relaxed);
-        self.published_bytes.fetch_add(messages.payload_bytes() as u64, Relaxed);
+        let [published, bytes, ..] = self.counters.of_thread();
+        published.fetch_add(messages.len() as u64, Relaxed);
+        bytes.fetch_add(messages.payload_bytes() as u64, Relaxed);
     }
 
     /// A reply counts as one published and one delivered message.
     pub fn count_reply(&self, bytes: usize) {
-        for (messages, total) in
-            [(&self.published, &self.published_bytes), (&self.delivered, &self.delivered_bytes)]
-        {
-            messages.fetch_add(1, Relaxed);
-            total.fetch_add(bytes as u64, Relaxed);
+        for (counter, by) in self.counters.of_thread().iter().zip([1, bytes, 1, bytes]) {
+            counter.fetch_add(by as u64, Relaxed);
         }
     }
 
@@ -96,11 +93,12 @@ impl Meter {
 
     pub fn totals(&self, now: Time) -> Totals {
         let Connections { open, total_ms, .. } = *self.connections.lock().advance(now);
+        let [published, published_bytes, delivered, delivered_bytes] = self.counters.sums();
         Totals {
-            published: self.published.load(Relaxed),
-            published_bytes: self.published_bytes.load(Relaxed),
-            delivered: self.delivered.load(Relaxed),
-            delivered_bytes: self.delivered_bytes.load(Relaxed),
+            published,
+            published_bytes,
+            delivered,
+            delivered_bytes,
             connection_ms: total_ms,
             connections: open,
         }
@@ -148,9 +146,9 @@ impl Meters {
 
     pub fn count_delivered(&self, batch: &Batch, copies: u64) {
         if copies > 0 {
-            let meter = self.of(batch.topic().namespace());
-            meter.delivered.fetch_add(copies * u64::from(batch.count()), Relaxed);
-            meter.delivered_bytes.fetch_add(copies * batch.payload_bytes() as u64, Relaxed);
+            let [.., delivered, bytes] = self.of(batch.topic().namespace()).counters.of_thread();
+            delivered.fetch_add(copies * u64::from(batch.count()), Relaxed);
+            bytes.fetch_add(copies * batch.payload_bytes() as u64, Relaxed);
         }
     }
 

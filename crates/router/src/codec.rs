@@ -291,10 +291,15 @@ pub(super) fn parse_ping(bytes: Bytes) -> Result<(u64, u64), CodecError> {
     Ok((version, digest))
 }
 
+/// The content item of a batch. The first call encodes it.
+pub(super) fn link_form(batch: &Batch) -> &Bytes {
+    batch.link(encode_batch)
+}
+
 /// Encodes an entry of a send queue as a content item. A batch is encoded once for all links.
 pub(super) fn item(entry: &MailboxEntry) -> Bytes {
     match entry {
-        MailboxEntry::Batch(batch) => batch.link(encode_batch).clone(),
+        MailboxEntry::Batch(batch) => link_form(batch).clone(),
         MailboxEntry::Gap(gap) => {
             let topic = gap.topics.first();
             let names = topic.and_then(groups::codec::gap_of).unwrap_or_else(|| pb::Gap {

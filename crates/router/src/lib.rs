@@ -12,6 +12,7 @@ pub mod fuzz;
 mod groups;
 mod history;
 mod interest;
+mod large_topics;
 mod link_credit;
 mod links;
 mod mailboxes;
@@ -39,6 +40,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::Notify;
+use waxwing_base::counters::Counters;
 use waxwing_base::types::{ClusterName, NodeName, SessionId, TopicHasher};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_history::{HistoryDeps, HistoryService};
@@ -151,7 +153,7 @@ pub struct Router {
     observer: OnceLock<Arc<dyn SubscriptionObserver>>,
     postponed: OnceLock<Weak<dyn PostponedPresences>>,
     has_published: AtomicBool,
-    published: AtomicU64,
+    published: Counters<1>,
     /// The gaps that `count_gaps` has taken from mailboxes.
     gaps: Mutex<GapCounts>,
     survey: Mutex<MailboxSurvey>,
@@ -232,7 +234,7 @@ impl Router {
             observer: OnceLock::new(),
             postponed: OnceLock::new(),
             has_published: AtomicBool::new(false),
-            published: AtomicU64::new(0),
+            published: Counters::default(),
             gaps: Mutex::default(),
             survey: Mutex::default(),
             busy_topics: busy_topics::BusyTopics::default(),

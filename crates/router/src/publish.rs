@@ -2,7 +2,7 @@
 //! confirmations if requested.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -23,7 +23,7 @@ use super::link_credit::{Checkpoint, at_distance, work_of};
 use super::peer::PeerState;
 use super::pending_requests::{Answer, PendingRequest, find};
 use super::repeats::KeyGuard;
-use super::{Router, RouterHandle, busy_topics};
+use super::{Router, RouterHandle, busy_topics, codec};
 
 /// Messages that one publisher sends to one topic at once.
 #[derive(Debug, Clone)]
@@ -364,11 +364,16 @@ impl Router {
         EnqueuedPublish { router: self.clone(), published, pending }
     }
 
-    async fn enqueue(
+    /// A task of `enqueue_in_own_task` passes `has_begun`, which is set with the first push.
+    pub(super) async fn enqueue(
         self: &Arc<Self>,
         mut publish: Publish,
         mut now: Time,
+        has_begun: Option<&AtomicBool>,
     ) -> Result<EnqueuedPublish, PublishError> {
+        if has_begun.is_none() && self.registry.is_large(&publish.topic) {
+            return self.enqueue_in_own_task(publish, now).await;
+        }
         let mut guard = None;
         if publish.messages.once.is_some() || self.history.has_other_instances() {
             match self.prepare(&mut publish).await {
@@ -382,7 +387,8 @@ impl Router {
             (served, reach) = (by_other, DeliveryScope::Cluster);
         }
         let history = history.filter(|_| reach == DeliveryScope::Cluster);
-        if reach == DeliveryScope::Cluster {
+        // A store with each publish would move the cache line between the cores.
+        if reach == DeliveryScope::Cluster && !self.has_published() {
             self.has_published.store(true, Ordering::Release);
         }
         if matches!(&reach, DeliveryScope::Node(name) if *name == self.config.name) {
@@ -440,6 +446,7 @@ impl Router {
         let for_groups = has_group
             .then(|| Box::new(ForGroups { messages: messages.clone(), served, deadline: None }));
         let make = |first| {
+            has_begun.inspect(|it| it.store(true, Ordering::Relaxed));
             let topic = topic.clone();
             let head = Head { topic, first, count, time_ms, exclude, ticket: number };
             Batch::local(head, messages, origin)
@@ -467,7 +474,7 @@ impl Router {
                 boxed(|| self.registry.publish_kept(&topic, count, now, kept, choose, make)).await
             }
         };
-        let before = self.published.fetch_add(count.into(), Ordering::Relaxed);
+        let before = self.published.of_thread()[0].fetch_add(count.into(), Ordering::Relaxed);
         if busy_topics::has_sample(before, count) {
             self.busy_topics.add(&topic, before, count, now);
         }
@@ -515,6 +522,10 @@ impl Router {
                     is_sent || (one.linked && injected_bugs::is(InjectedBug::CountedTooEarly));
                 published.subscriptions += if counts { one.announced } else { 0 };
             }
+        }
+        // Otherwise the one task of a link would encode the batches of all publishers.
+        if let Some(batch) = delivery.sent.filter(|_| !recipients.is_empty()) {
+            codec::link_form(&batch);
         }
         let answers = match (request, checkpoint) {
             (None, _) => Answers::None,
@@ -589,7 +600,7 @@ impl RouterHandle {
     /// members have answered, or until the confirm limit.
     pub async fn publish(&self, publish: Publish, now: Time) -> Result<Published, PublishError> {
         let count = publish.messages.len();
-        let enqueued = self.0.enqueue(publish, now).await?;
+        let enqueued = self.0.enqueue(publish, now, None).await?;
         if enqueued.published.should_yield(count) {
             waxwing_scheduler::yield_now().await;
         }
@@ -603,6 +614,6 @@ impl RouterHandle {
         publish: Publish,
         now: Time,
     ) -> impl Future<Output = Result<EnqueuedPublish, PublishError>> {
-        self.0.enqueue(publish, now)
+        self.0.enqueue(publish, now, None)
     }
 }

@@ -1,7 +1,6 @@
 //! Reports about the state of the router.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use waxwing_base::types::{Namespace, NodeName, Topic};
 use waxwing_membership::Member;
@@ -161,7 +160,7 @@ impl RouterHandle {
             topics: counts.topics,
             subscriptions: counts.subscriptions + groups.topic_subscriptions,
             patterns: counts.patterns + groups.pattern_subscriptions,
-            published: self.0.published.load(Ordering::Relaxed),
+            published: self.0.published.sums()[0],
             delivered: counts.delivered,
             delivered_each_match: counts.delivered_each_match,
             delivered_to_web: counts.delivered_to_web,

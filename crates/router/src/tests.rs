@@ -2,6 +2,7 @@
 //! Gossip uses UDP on loopback.
 
 mod gaps;
+mod large_topics;
 mod page_sessions;
 mod repeats;
 mod rounds;

@@ -6,8 +6,9 @@
 //!
 //! Invariants:
 //!
-//! - The tasks of one namespace start in the order of their wake-ups, apart from those that an
-//!   `input_waker` has woken. So a publisher that yields continues after its subscribers.
+//! - The tasks of one namespace start in the order of their wake-ups, apart from those of
+//!   `spawn_ahead` and those that an `input_waker` has woken. So a publisher that yields continues
+//!   after its subscribers.
 //! - No runner is idle while a task is ready and no other runner is active.
 //! - A task that is woken while it runs is polled again, after the tasks that it has woken.
 //! - A woken task bypasses the queues only if they were empty, and only within one namespace.
@@ -33,7 +34,7 @@ pub use queues::NamespaceLoad;
 use queues::{Lane, NO_NAMESPACE, RunQueues};
 use runner::Runners;
 use task::Task;
-pub use task::input_waker;
+pub use task::{input_waker, wake_as_input};
 pub use turn::{has_woken_few, is_turn_over, move_to, yield_now};
 
 /// The scheduler of a node. Cheap to clone.
@@ -73,7 +74,26 @@ impl Scheduler {
         namespace: Option<&Namespace>,
         future: Pin<Box<dyn Future<Output = ()> + Send>>,
     ) {
-        let (shared, namespace) = (&self.0, namespace.cloned().or_else(turn::namespace));
+        self.start(namespace.cloned().or_else(turn::namespace), Lane::Other, future);
+    }
+
+    /// Like `spawn`, for a task that always runs before the other tasks of its namespace. While
+    /// these wait, it gets half of the namespace's time.
+    pub fn spawn_ahead(
+        &self,
+        namespace: &Namespace,
+        future: Pin<Box<dyn Future<Output = ()> + Send>>,
+    ) {
+        self.start(Some(namespace.clone()), Lane::Input, future);
+    }
+
+    fn start(
+        &self,
+        namespace: Option<Namespace>,
+        lane: Lane,
+        future: Pin<Box<dyn Future<Output = ()> + Send>>,
+    ) {
+        let shared = &self.0;
         let mut state = shared.state.lock();
         let State { queues, runners, tasks } = &mut *state;
         // The future is dropped after the lock.
@@ -81,7 +101,7 @@ impl Scheduler {
         let queue = namespace.map_or(NO_NAMESPACE, |namespace| queues.of(&namespace));
         queues.join(queue);
         let entry = tasks.vacant_entry();
-        let task = Arc::new(Task::new(shared.clone(), entry.key(), queue, future));
+        let task = Arc::new(Task::new(shared.clone(), entry.key(), queue, lane, future));
         entry.insert(task.clone());
         let new_runners = runners.add_missing();
         drop(state);
@@ -103,13 +123,13 @@ impl Scheduler {
 
 impl Shared {
     /// Queues a task that was woken from outside of the runners.
-    fn push(&self, task: Arc<Task>, lane: Lane) {
+    fn push(&self, task: Arc<Task>) {
         let now = self.clock.now();
         let mut state = self.state.lock();
         if state.tasks.is_none() {
             return;
         }
-        state.queues.push(task.queue(), lane, task, now);
+        state.queues.push(task.queue(), task.lane(), task, now);
         let runner = state.runners.one_for_new_task(now);
         drop(state);
         if let Some(runner) = runner {

@@ -4,8 +4,8 @@
 //! with the lowest one runs next. A queue that becomes ready starts at most `HEAD_START` before
 //! the others, however long it was idle.
 //!
-//! A queue has two *lanes*. Tasks that an `input_waker` has woken run before the others. If such
-//! tasks keep arriving, the lanes get equal time.
+//! A queue has two *lanes*. Tasks in the lane for input run before the others. If such tasks keep
+//! arriving, the lanes get equal time.
 //!
 //! Invariant: `ready` has exactly the queues with waiting tasks.
 
@@ -35,7 +35,7 @@ pub(super) struct QueueId(pub(super) u32);
 /// Why a task is ready.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
-    /// An `input_waker` has woken it.
+    /// An `input_waker` has woken it, or `Scheduler::spawn_ahead` has started it.
     Input,
     Other,
 }
@@ -56,6 +56,8 @@ pub(super) struct RunQueues<T> {
     queues: Slab<RunQueue<T>>,
     by_namespace: HashMap<Namespace, QueueId>,
     ready: ReadyQueues,
+    /// Number of tasks in all lanes.
+    waiting: usize,
     /// The highest virtual time with which a queue was chosen.
     virtual_now: Duration,
     period_began: Time,
@@ -139,6 +141,7 @@ impl<T> RunQueues<T> {
             queues,
             by_namespace: HashMap::default(),
             ready: ReadyQueues::default(),
+            waiting: 0,
             virtual_now: Duration::ZERO,
             period_began: now,
             last_load: Vec::new(),
@@ -176,6 +179,10 @@ impl<T> RunQueues<T> {
         !self.ready.0.is_empty()
     }
 
+    pub(super) fn waiting(&self) -> usize {
+        self.waiting
+    }
+
     pub(super) fn push(&mut self, id: QueueId, lane: Lane, task: T, now: Time) {
         self.make_ready(id, now).lanes[lane as usize].push_back(task);
     }
@@ -185,7 +192,9 @@ impl<T> RunQueues<T> {
         self.make_ready(id, now).lanes[lane as usize].push_front(task);
     }
 
+    /// The caller adds one task.
     fn make_ready(&mut self, id: QueueId, now: Time) -> &mut RunQueue<T> {
+        self.waiting += 1;
         let queue = &mut self.queues[id.0 as usize];
         if queue.is_empty() {
             let earliest = self.virtual_now.saturating_sub(HEAD_START);
@@ -212,6 +221,7 @@ impl<T> RunQueues<T> {
         for _ in 0..count(waiting.len()).max(1) {
             let Some(task) = waiting.pop_front() else { break };
             tasks.push_back(task);
+            self.waiting -= 1;
         }
         if queue.is_empty() {
             queue.waited += now.since(queue.ready_since);

@@ -28,6 +28,8 @@ const SLICE_TASKS_MAX: usize = 64;
 const TAKEN_MAX: usize = 16;
 /// More runners become active when the active ones have not caught up for this time.
 const PATIENCE: Duration = Duration::from_millis(1);
+/// A backlog activates one runner for so many tasks. A runner needs about `PATIENCE` for them.
+const TASKS_PER_RUNNER: usize = 128;
 /// The least time that a task costs.
 const COST_MIN: Duration = Duration::from_micros(1);
 
@@ -64,9 +66,12 @@ impl Runners {
         is_needed.then(|| self.activate(now)).flatten()
     }
 
-    /// The runners to wake because tasks still wait after a slice. Their number doubles each time.
-    fn more_for_backlog(&mut self, now: Time) -> Vec<Waker> {
-        let more = if now.since(self.changed) >= PATIENCE { self.active_count() } else { 0 };
+    /// The runners to wake because tasks still wait after a slice. A long backlog activates all
+    /// that it needs at once. A short one that lasts doubles their number.
+    fn more_for_backlog(&mut self, waiting: usize, now: Time) -> Vec<Waker> {
+        let active = self.active_count();
+        let doubled = if now.since(self.changed) >= PATIENCE { active } else { 0 };
+        let more = (waiting / TASKS_PER_RUNNER).saturating_sub(active).max(doubled);
         (0..more).map_while(|_| self.activate(now)).collect()
     }
 
@@ -156,7 +161,7 @@ impl Runner {
             let State { queues, runners, .. } = &mut *state;
             runners.note_active(self.number, now);
             if !has_time && queues.has_ready() {
-                let more = runners.more_for_backlog(now);
+                let more = runners.more_for_backlog(queues.waiting(), now);
                 drop(state);
                 more.into_iter().for_each(Waker::wake);
                 return Poll::Ready(true);
@@ -199,7 +204,7 @@ impl Runner {
         }
         turns.with(|turn| {
             while let Some(task) = turn.woken.pop_front() {
-                queues.push(task.queue(), Lane::Other, task, now);
+                queues.push(task.queue(), task.lane(), task, now);
             }
             while let Some(task) = turn.ended.pop() {
                 queues.leave(task.queue());
@@ -209,5 +214,24 @@ impl Runner {
             }
         });
         queues.end_period(now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backlog_activates_runners_by_its_length() {
+        // Waiting tasks, the time since the last change in µs, and the new ones of 32 runners.
+        for (waiting, micros, expected) in
+            [(10, 200, 0), (10, 1_000, 1), (1_000, 200, 6), (4_096, 200, 31), (100_000, 200, 31)]
+        {
+            let mut runners = Runners::default();
+            runners.active = vec![Some(Time::ZERO); 32];
+            (1..32).for_each(|runner| runners.note_idle(runner, Waker::noop(), Time::ZERO));
+            let more = runners.more_for_backlog(waiting, Time::from_micros(micros));
+            assert_eq!(more.len(), expected, "{waiting} tasks after {micros} µs");
+        }
     }
 }

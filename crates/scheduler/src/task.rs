@@ -17,10 +17,12 @@ use super::{Shared, turn};
 /// Bits of `Task::state`. A task without them sleeps. An ended task stays `RUNNING`.
 const WOKEN: u8 = 1;
 const RUNNING: u8 = 2;
+/// An `input_waker` has woken it.
+const FOR_INPUT: u8 = 4;
 
 thread_local! {
-    /// The lane for the tasks that this thread wakes.
-    static LANE: Cell<Lane> = const { Cell::new(Lane::Other) };
+    /// The bits for the tasks that this thread wakes.
+    static WAKE_BITS: Cell<u8> = const { Cell::new(WOKEN) };
 }
 
 pub(super) struct Task {
@@ -30,6 +32,8 @@ pub(super) struct Task {
     /// Changes only while the task is `RUNNING`.
     queue: AtomicU32,
     state: AtomicU8,
+    /// Its lane, unless an `input_waker` wakes it.
+    lane: Lane,
     future: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
 }
 
@@ -38,6 +42,7 @@ impl Task {
         shared: Arc<Shared>,
         key: usize,
         queue: QueueId,
+        lane: Lane,
         future: Pin<Box<dyn Future<Output = ()> + Send>>,
     ) -> Self {
         Self {
@@ -45,6 +50,7 @@ impl Task {
             key: u32::try_from(key).expect("fewer than 4 billion tasks"),
             queue: AtomicU32::new(queue.0),
             state: AtomicU8::new(0),
+            lane,
             future: Mutex::new(Some(future)),
         }
     }
@@ -55,6 +61,11 @@ impl Task {
 
     pub(super) fn queue(&self) -> QueueId {
         QueueId(self.queue.load(Ordering::Relaxed))
+    }
+
+    /// The lane of a woken task.
+    pub(super) fn lane(&self) -> Lane {
+        if self.state.load(Ordering::Relaxed) & FOR_INPUT == 0 { self.lane } else { Lane::Input }
     }
 
     pub(super) fn set_queue(&self, queue: QueueId) {
@@ -96,15 +107,15 @@ impl Task {
 
 impl Wake for Task {
     fn wake(self: Arc<Self>) {
-        if self.state.fetch_or(WOKEN, Ordering::AcqRel) == 0
+        if self.state.fetch_or(WAKE_BITS.get(), Ordering::AcqRel) == 0
             && let Some(task) = turn::note_woken(self)
         {
-            task.shared.clone().push(task, LANE.get());
+            task.shared.clone().push(task);
         }
     }
 }
 
-/// A waker for the socket of a sleeping task. The task then runs before the other tasks of its
+/// A waker for the input of a sleeping task. The task then runs before the other tasks of its
 /// namespace, so something else must limit the rate of its input.
 pub fn input_waker(task: &Waker) -> Waker {
     Arc::new(InputWaker(task.clone())).into()
@@ -114,8 +125,13 @@ struct InputWaker(Waker);
 
 impl Wake for InputWaker {
     fn wake(self: Arc<Self>) {
-        LANE.set(Lane::Input);
-        self.0.wake_by_ref();
-        LANE.set(Lane::Other);
+        wake_as_input(|| self.0.wake_by_ref());
     }
+}
+
+/// Calls `wake`. The tasks that it wakes run as after an `input_waker`.
+pub fn wake_as_input(wake: impl FnOnce()) {
+    WAKE_BITS.set(WOKEN | FOR_INPUT);
+    wake();
+    WAKE_BITS.set(WOKEN);
 }

@@ -38,8 +38,9 @@ impl Registry {
         let served = self.push_copies(batch, matching, direct, now, delivery);
         self.meters.count_delivered(batch, delivery.mailboxes - before);
         let messages = (delivery.mailboxes - before) * u64::from(batch.count());
-        self.delivered.fetch_add(messages, Ordering::Relaxed);
-        self.delivered_each_match.fetch_add(messages, Ordering::Relaxed);
+        let [all, for_each_match, ..] = self.delivered.of_thread();
+        all.fetch_add(messages, Ordering::Relaxed);
+        for_each_match.fetch_add(messages, Ordering::Relaxed);
         served
     }
 

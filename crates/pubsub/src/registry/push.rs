@@ -55,8 +55,9 @@ impl<'a> Slices<'a> {
         let Some(entry) = stripe.get_mut(batch.topic()).filter(|_| !self.done) else {
             return false;
         };
-        if let Some(slice) = entry.subscribers.next_slice(SLICE) {
-            registry.push_others(batch, slice, &self.served, self.now, &mut self.delivery);
+        let slice = entry.subscribers.next_slice(SLICE);
+        registry.push_others(batch, slice, &self.served, self.now, &mut self.delivery);
+        if !entry.subscribers.end_if_pushed() {
             return true;
         }
         self.done = true;
@@ -131,11 +132,9 @@ impl Registry {
     fn count_delivered(&self, batch: &Batch, mailboxes: u64, delivery: &mut Delivery) {
         let count = u64::from(batch.count());
         self.meters.count_delivered(batch, mailboxes);
-        self.delivered.fetch_add(mailboxes * count, Ordering::Relaxed);
-        for (total, new) in [
-            (&self.delivered_to_web, &mut delivery.to_web),
-            (&self.delivered_to_http, &mut delivery.to_http),
-        ] {
+        let [all, _, to_web, to_http] = self.delivered.of_thread();
+        all.fetch_add(mailboxes * count, Ordering::Relaxed);
+        for (total, new) in [(to_web, &mut delivery.to_web), (to_http, &mut delivery.to_http)] {
             if *new > 0 {
                 total.fetch_add(u64::from(std::mem::take(new)) * count, Ordering::Relaxed);
             }
@@ -189,14 +188,16 @@ impl Registry {
         self.count_delivered(batch, mailboxes, delivery);
         if each_match > 0 {
             let messages = mailboxes.min(each_match) * u64::from(batch.count());
-            self.delivered_each_match.fetch_add(messages, Ordering::Relaxed);
+            let [_, for_each_match, ..] = self.delivered.of_thread();
+            for_each_match.fetch_add(messages, Ordering::Relaxed);
         }
     }
 
     /// Counts a batch for a group as delivered. Call this once, even if it moves between members.
     pub fn count_share(&self, batch: &Batch) {
         self.meters.count_delivered(batch, 1);
-        self.delivered.fetch_add(batch.count().into(), Ordering::Relaxed);
+        let [all, ..] = self.delivered.of_thread();
+        all.fetch_add(batch.count().into(), Ordering::Relaxed);
     }
 
     fn push_one(
@@ -275,6 +276,7 @@ pub(super) fn push_send_queues(
     now: Time,
     delivery: &mut Delivery,
 ) {
+    delivery.sent = (!send_queues.is_empty()).then(|| batch.clone());
     for send_queue in send_queues {
         let pushed = send_queue.push(batch, now);
         if pushed == PushOutcome::Slow {

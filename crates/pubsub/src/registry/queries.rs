@@ -52,6 +52,13 @@ impl Registry {
         self.stripe(topic).lock().get(topic).map_or(0, |entry| entry.subscribers.len() as u64)
     }
 
+    /// The bytes that wait for the subscriber whose writer a push wakes last.
+    pub fn backlog(&self, topic: &Topic) -> usize {
+        let stripe = self.stripe(topic).lock();
+        let last = stripe.get(topic).and_then(|entry| entry.subscribers.as_slice().last());
+        last.map_or(0, |mailbox| mailbox.report().bytes)
+    }
+
     /// Appends topics of a namespace with local subscribers to `names`, in no particular order.
     /// Appended names match `glob` and have at most `bytes_max` bytes together.
     ///
@@ -121,14 +128,16 @@ impl Registry {
 
     pub fn counts(&self) -> RegistryCounts {
         let patterns = self.patterns.read().len() as u64;
+        let [delivered, delivered_each_match, delivered_to_web, delivered_to_http] =
+            self.delivered.sums();
         RegistryCounts {
             topics: self.topics.load(Ordering::Relaxed),
             subscriptions: self.subscriptions.load(Ordering::Relaxed),
             patterns,
-            delivered: self.delivered.load(Ordering::Relaxed),
-            delivered_each_match: self.delivered_each_match.load(Ordering::Relaxed),
-            delivered_to_web: self.delivered_to_web.load(Ordering::Relaxed),
-            delivered_to_http: self.delivered_to_http.load(Ordering::Relaxed),
+            delivered,
+            delivered_each_match,
+            delivered_to_web,
+            delivered_to_http,
             dropped: self.dropped.load(Ordering::Relaxed),
         }
     }

@@ -138,7 +138,7 @@ impl RouterHandle {
         let router = &self.0;
         let candidates = router.groups.candidates(&topic, None);
         candidates.iter().find(|it| it.rank < Rank::Leaving)?;
-        router.published.fetch_add(1, Ordering::Relaxed);
+        router.published.of_thread()[0].fetch_add(1, Ordering::Relaxed);
         router.registry.meters().of(topic.namespace()).count_published(&messages);
         let (first, time_ms) = (router.registry.take_number(), router.clock.unix_ms());
         let head = Head { topic, first, count: 1, time_ms, exclude: None, ticket: 0 };

@@ -26,6 +26,10 @@ pub enum Task {
     TopicNames,
     /// Confirms a batch of a peer, or waits for such a confirmation.
     Checkpoint,
+    /// Publishes to a topic with very many subscribers.
+    LargePublish,
+    /// Passes the changes of one presence shard to its watchers.
+    Ticker,
     /// Decides which of two nodes keeps a session that both have opened.
     SharedSession,
     /// Ends the subscriptions and watches of a client that had many.
@@ -186,6 +190,8 @@ impl Task {
             | Self::LinkReader(_)
             | Self::TopicNames
             | Self::Checkpoint
+            | Self::LargePublish
+            | Self::Ticker
             | Self::SharedSession
             | Self::EndedClient
             | Self::HandlerCalls
@@ -216,6 +222,8 @@ impl Task {
             Self::InterestAnnouncer => "interest-announcer",
             Self::TopicNames => "names-told",
             Self::Checkpoint => "checkpoint",
+            Self::LargePublish => "large-publish",
+            Self::Ticker => "ticker",
             Self::SharedSession => "shared-session",
             Self::EndedClient => "ended-client",
             Self::HistoryCopier => "history-copier",

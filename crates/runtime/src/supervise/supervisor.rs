@@ -178,6 +178,16 @@ impl Supervisor {
         self.shared.scheduler.spawn(Some(namespace), self.unlisted(task, future));
     }
 
+    /// Like `spawn_in`, for a task that runs before the other tasks of its namespace.
+    pub fn spawn_ahead(
+        &self,
+        namespace: &Namespace,
+        task: Task,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.shared.scheduler.spawn_ahead(namespace, self.unlisted(task, future));
+    }
+
     /// The namespaces whose clients have used the node in the last seconds, the busiest first.
     pub fn load(&self) -> Vec<NamespaceLoad> {
         self.shared.scheduler.load()
