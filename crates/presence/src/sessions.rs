@@ -58,6 +58,8 @@ pub(super) struct Sessions {
     known: HashMap<SessionId, Session, RandomState>,
     /// Presences that unknown sessions have untracked, the latest last.
     unknown: VecDeque<(SessionId, u64, RequestStamp)>,
+    /// See `Tracker::take_session_changes`.
+    pub(super) changes: Option<Vec<(SessionId, bool)>>,
 }
 
 impl Session {
@@ -129,6 +131,7 @@ impl Sessions {
     pub(super) fn remove(&mut self, session: SessionId) {
         let Some(known) = self.known.remove(&session) else { return };
         shrink_map(&mut self.known);
+        self.changes.iter_mut().for_each(|changes| changes.push((session, false)));
         for (presence, at) in known.untracked {
             self.remember_unknown(session, presence, at);
         }
@@ -157,8 +160,9 @@ impl Sessions {
     /// The session, added if it is unknown. A new session gets the record of what it untracked
     /// before.
     fn get_or_insert(&mut self, id: SessionId, new: impl FnOnce() -> Session) -> &mut Session {
-        let unknown = &mut self.unknown;
-        self.known.entry(id).or_insert_with(|| {
+        let Self { known, unknown, changes } = self;
+        known.entry(id).or_insert_with(|| {
+            changes.iter_mut().for_each(|changes| changes.push((id, true)));
             let mut session = new();
             unknown.retain(|(other, presence, at)| {
                 if *other == id {

@@ -10,12 +10,12 @@ use super::ReplicatorHandle;
 impl ReplicatorHandle {
     /// Removes everything that the session tracks here.
     pub fn ended(&self, session: SessionId) {
-        self.0.change_all(|tracker, diff, now| tracker.ended(session, now, diff));
+        self.0.change_session(session, |tracker, diff, now| tracker.ended(session, now, diff));
     }
 
     /// Ends the session after this time, unless it is attached, moved or given another time before.
     pub fn expire(&self, session: SessionId, after: Duration) {
-        self.0.change_all(|tracker, _, now| tracker.expire(session, now + after));
+        self.0.change_session(session, |tracker, _, now| tracker.expire(session, now + after));
     }
 
     /// The session has ended on all nodes, where `epoch` was that of its last attachment. Like

@@ -1,7 +1,7 @@
 //! Replicates presence over links, and sends updates to watchers.
 //!
 //! - `shard` has sixteen trackers, each with its own lock. Every change goes through it, so
-//!   watchers and links miss none.
+//!   watchers and links miss none. `session_shards` finds those that know a session.
 //! - `peer` and `source` send this node's own operations from the log when a link can write.
 //!   `sending` decides which peers need them at once.
 //! - `links` compares version vectors with the peers, and requests what is missing. `pings` decides
@@ -27,6 +27,7 @@ mod pings;
 mod records;
 mod run;
 mod sending;
+mod session_shards;
 mod shard;
 mod source;
 #[cfg(test)]
@@ -56,7 +57,7 @@ use self::hand_over::PendingHandovers;
 use self::joining::Joining;
 use self::members::ReplicaStatuses;
 use self::partial_transfers::PartialTransfers;
-use self::peer::{Log, PeerState};
+use self::peer::{ALL_SHARDS, Log, PeerState, ShardSet};
 use self::sending::RecentOperations;
 use self::shard::Shards;
 use self::watch::Watches;
@@ -160,9 +161,8 @@ impl Replicator {
         let replicator = Self::new(config, directory, watch_interest, clock);
         replicator.watch_interest.set_postponed(replicator.this.clone());
         replicator.begin_to_join();
-        let shutdown = supervisor.shutdown().clone();
-        let runs = replicator.clone();
-        supervisor.spawn_restarting(Task::Replicator, move || runs.clone().run(shutdown.clone()));
+        let (runs, spawns) = (replicator.clone(), supervisor.clone());
+        supervisor.spawn_restarting(Task::Replicator, move || runs.clone().run(spawns.clone()));
         ReplicatorHandle(replicator)
     }
 
@@ -243,9 +243,18 @@ impl Replicator {
         result
     }
 
-    fn change_all(&self, mut act: impl FnMut(&mut Tracker, &mut Diff, Time)) {
+    fn change_all(&self, act: impl FnMut(&mut Tracker, &mut Diff, Time)) {
+        self.change_some(ALL_SHARDS, act);
+    }
+
+    /// Changes the shards that know the session.
+    fn change_session(&self, session: SessionId, act: impl FnMut(&mut Tracker, &mut Diff, Time)) {
+        self.change_some(self.shards.of_sessions.of(session), act);
+    }
+
+    fn change_some(&self, shards: ShardSet, mut act: impl FnMut(&mut Tracker, &mut Diff, Time)) {
         let now = self.now();
-        for shard in 0..SHARDS {
+        for shard in (0..SHARDS).filter(|shard| shards & (1 << shard) != 0) {
             let ((), recipients) =
                 self.shards.change(shard, now, |tracker, diff| act(tracker, diff, now));
             self.send(shard, recipients);
@@ -307,8 +316,9 @@ impl ReplicatorHandle {
         if owner.epoch <= 1 {
             return;
         }
-        self.0
-            .change_all(|tracker, diff, now| tracker.untrack_forgotten(owner, release, now, diff));
+        self.0.change_session(owner.session, |tracker, diff, now| {
+            tracker.untrack_forgotten(owner, release, now, diff);
+        });
     }
 
     /// See [`Tracker::take_displaced`].
@@ -324,7 +334,7 @@ impl ReplicatorHandle {
     /// The session is attached to another node. Presences that are not taken over there within its
     /// linger are removed.
     pub fn moved(&self, session: SessionId, epoch: u64) {
-        self.0.change_all(|tracker, _, now| tracker.moved(session, epoch, now));
+        self.0.change_session(session, |tracker, _, now| tracker.moved(session, epoch, now));
     }
 
     /// The peer that had the session last, as far as its presences show. `None` if they show none,
@@ -356,7 +366,9 @@ impl ReplicatorHandle {
 
     /// Number of presences that the session holds on this node.
     pub fn tracked_by(&self, session: SessionId) -> usize {
-        (0..SHARDS).map(|shard| self.0.shards.lock(shard).tracker.tracked_by(session)).sum()
+        let known = self.0.shards.of_sessions.of(session);
+        let shards = (0..SHARDS).filter(|shard| known & (1 << shard) != 0);
+        shards.map(|shard| self.0.shards.lock(shard).tracker.tracked_by(session)).sum()
     }
 }
 

@@ -1,5 +1,5 @@
-//! The replicator's task: ticks of watched topics, changes of the membership, and deadlines in the
-//! shards.
+//! The replicator's tasks. One follows the membership, and handles the deadlines in the shards.
+//! Each shard also has a *ticker* for its watched topics, so that presence can use many cores.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use waxwing_base::types::Time;
 use waxwing_presence::SHARDS;
-use waxwing_runtime::supervise::{Cancelled, LazyTicks, Shutdown, Tick};
+use waxwing_runtime::supervise::{Cancelled, LazyTicks, Supervisor, Task, Tick};
 
 use super::Replicator;
 use super::adoptions::LEAD;
@@ -27,9 +27,23 @@ pub(super) enum NextTick {
 }
 
 impl Replicator {
-    pub(super) async fn run(self: Arc<Self>, shutdown: Shutdown) {
+    pub(super) async fn run(self: Arc<Self>, supervisor: Supervisor) {
+        // The tickers end with this task, and this task ends with any of them.
+        let stop = supervisor.shutdown().child_token();
+        let _stops_tickers = stop.clone().drop_guard();
+        for shard in 0..SHARDS {
+            let (this, stop) = (self.clone(), stop.clone());
+            supervisor.spawn_unlisted(Task::Ticker, async move {
+                let _stops_all = stop.clone().drop_guard();
+                tokio::select! {
+                    biased;
+                    () = Cancelled::new(stop) => {}
+                    () = this.tick_watches(shard) => {}
+                }
+            });
+        }
         tokio::select! {
-            () = Cancelled::new(shutdown) => {}
+            () = Cancelled::new(stop) => {}
             () = self.follow_changes() => {}
             () = self.send_postponed() => {}
         }
@@ -39,48 +53,48 @@ impl Replicator {
         let mut members = self.directory.watch();
         self.change_all(|tracker, _, _| tracker.end_lingers_until(Time::ZERO));
         self.follow_members();
-        let mut ticker = Ticker::new(self.config.diff_interval);
         let mut checks = LazyTicks::new(self.clock, CHECK_EVERY);
-        let mut next_tick = NextTick::Later;
         loop {
+            let next_tick = self.tick_shards().await;
             let has_deadlines = next_tick != NextTick::Later;
-            let check = async {
-                tokio::select! {
-                    changed = members.changed() => changed.map(|()| None),
-                    check = checks.tick(has_deadlines, &self.shards.new_deadline) => Ok(Some(check)),
+            tokio::select! {
+                biased;
+                changed = members.changed() => match changed {
+                    Ok(()) => self.follow_members(),
+                    Err(_) => return,
+                },
+                check = checks.tick(has_deadlines, &self.shards.new_deadline) => {
+                    if check == Tick::Round {
+                        self.expire_statuses();
+                        self.note_unlinked();
+                        self.expire_requests();
+                        self.expire_partial_transfers();
+                    }
                 }
-            };
-            match self.tick_watches_during(pin!(check), &mut ticker, next_tick).await {
-                Err(_) => return,
-                Ok(None) => self.follow_members(),
-                Ok(Some(Tick::Work)) => {}
-                Ok(Some(Tick::Round)) => {
-                    self.expire_statuses();
-                    self.note_unlinked();
-                    self.expire_requests();
-                    self.expire_partial_transfers();
-                }
+                () = tokio::task::yield_now(), if next_tick == NextTick::AtOnce => {}
             }
-            next_tick = self.tick_shards().await;
         }
     }
 
-    /// Passes changes to watchers until `wait` completes. Its timers stay as they are meanwhile.
-    async fn tick_watches_during<F: Future + Unpin>(
-        &self,
-        mut wait: F,
-        ticker: &mut Ticker,
-        mut next_tick: NextTick,
-    ) -> F::Output {
+    /// Passes the changes of a shard to its watchers. Also continues the work that a large change
+    /// has left, so that the rest of its changes follows at once.
+    async fn tick_watches(&self, shard: usize) {
+        let mut ticker = Ticker::new(shard, self.config.diff_interval);
         let (mut timer, mut timer_at) = (pin!(tokio::time::sleep(Duration::ZERO)), None);
         loop {
             let now = self.now();
+            let has_worked = self.tick_if_due(shard, self.shards.deadlines(shard).0, now);
+            if has_worked {
+                self.continue_answers();
+            }
             let next = ticker.run(&self.shards, &self.watches, now);
-            let next = if next_tick == NextTick::AtOnce { Some(now) } else { next };
+            // A timer would round this up.
+            if has_worked || next.is_some_and(|at| at <= now) {
+                tokio::task::yield_now().await;
+                continue;
+            }
             let due = async {
                 match next {
-                    // A timer would round this up.
-                    Some(at) if at <= now => tokio::task::yield_now().await,
                     Some(at) => {
                         if timer_at.replace(at) != next {
                             timer.set(tokio::time::sleep(at.since(now)));
@@ -92,12 +106,19 @@ impl Replicator {
             };
             tokio::select! {
                 biased;
-                done = &mut wait => return done,
-                () = self.shards.changed.notified() => {}
+                () = self.shards.changed[shard].notified() => {}
                 () = due => {}
             }
-            next_tick = self.tick_shards().await;
         }
+    }
+
+    /// Handles a slice of what is due in the shard. Returns whether anything was due.
+    fn tick_if_due(&self, shard: usize, due: Option<Time>, now: Time) -> bool {
+        let is_due = due.is_some_and(|due| due <= now);
+        if is_due {
+            self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
+        }
+        is_due
     }
 
     /// Handles a slice of what is due in each shard. Other tasks run in between.
@@ -107,8 +128,7 @@ impl Replicator {
         for shard in 0..SHARDS {
             let (due, linger) = self.shards.deadlines(shard);
             first_linger = first_linger.into_iter().chain(linger).min();
-            if due.is_some_and(|due| due <= now) {
-                self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
+            if self.tick_if_due(shard, due, now) {
                 tokio::task::yield_now().await;
                 (next, now) = (NextTick::AtOnce, self.now());
             } else if due.into_iter().chain(linger).any(|at| at.since(now) <= SOON) {

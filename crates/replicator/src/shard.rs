@@ -21,6 +21,7 @@ use waxwing_runtime::metrics::names;
 
 use super::codec::EncodedClaims;
 use super::records::RecordChanges;
+use super::session_shards::SessionShards;
 use super::update::Orphans;
 use super::watch::pending::{NetChanges, PendingChanges};
 use super::watch::scan::{SnapshotChunk, SnapshotScan};
@@ -45,8 +46,9 @@ pub(super) struct Shards {
     counters: Counters,
     /// Number of visible presences in each namespace that has any.
     namespaces: Mutex<foldhash::HashMap<Namespace, isize>>,
-    /// Notified when a watched topic has changes or a new watcher.
-    pub(super) changed: tokio::sync::Notify,
+    pub(super) of_sessions: SessionShards,
+    /// For each shard, notified when a watched topic has changes or a new watcher.
+    pub(super) changed: [tokio::sync::Notify; SHARDS],
     /// Notified when the first deadline of a shard becomes earlier.
     pub(super) new_deadline: tokio::sync::Notify,
     /// Empty until `ReplicatorHandle::records` is called.
@@ -105,8 +107,10 @@ impl Shards {
         let count = |kind| metrics::counter!(names::PRESENCE_CHANGES, "kind" => kind);
         Self {
             shards: std::array::from_fn(|_| {
+                let mut tracker = Tracker::new(me.clone());
+                drop(tracker.take_session_changes());
                 Mutex::new(Shard {
-                    tracker: Tracker::new(me.clone()),
+                    tracker,
                     watched: HashMap::new(),
                     to_tick: Vec::new(),
                     sent: None,
@@ -122,7 +126,8 @@ impl Shards {
                 updates: count("update"),
             },
             namespaces: Mutex::default(),
-            changed: tokio::sync::Notify::new(),
+            of_sessions: SessionShards::default(),
+            changed: Default::default(),
             new_deadline: tokio::sync::Notify::new(),
             records: OnceLock::new(),
             observer: OnceLock::new(),
@@ -162,6 +167,9 @@ impl Shards {
             |it: &Tracker| it.next_deadline().into_iter().chain(it.waiting_linger()).min();
         let deadline = first_deadline(&guard.tracker);
         let result = act(&mut guard.tracker, &mut diff);
+        for (session, is_known) in guard.tracker.take_session_changes() {
+            self.of_sessions.set(session, shard, is_known);
+        }
         if first_deadline(&guard.tracker).is_some_and(|new| deadline.is_none_or(|old| new < old)) {
             self.new_deadline.notify_one();
         }
@@ -187,7 +195,7 @@ impl Shards {
         drop(guard);
         self.count(&diff);
         if has_news {
-            self.changed.notify_one();
+            self.changed[shard].notify_one();
         }
         (result, has_operations.then_some(recipients))
     }
@@ -270,7 +278,7 @@ impl Shards {
         shard.watched.entry(topic.clone()).or_default();
         shard.to_tick.push(topic.clone());
         drop(shard);
-        self.changed.notify_one();
+        self.changed[shard_of(topic)].notify_one();
     }
 
     pub(super) fn unwatch(&self, topic: &Topic) {
@@ -280,10 +288,8 @@ impl Shards {
         shrink_list(&mut shard.to_tick);
     }
 
-    pub(super) fn take_to_tick(&self, into: &mut Vec<Topic>) {
-        for shard in &self.shards {
-            into.append(&mut shard.lock().to_tick);
-        }
+    pub(super) fn take_to_tick(&self, shard: usize, into: &mut Vec<Topic>) {
+        into.append(&mut self.lock(shard).to_tick);
     }
 
     /// `copy` starts to read the list, with about this many entries in the first chunk.

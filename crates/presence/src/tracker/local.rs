@@ -256,6 +256,12 @@ impl Tracker {
         }
     }
 
+    /// The sessions that this shard has added (`true`) or forgotten since the last call, in order.
+    /// The first call starts the record.
+    pub fn take_session_changes(&mut self) -> impl Iterator<Item = (SessionId, bool)> {
+        self.sessions.changes.get_or_insert_default().drain(..)
+    }
+
     /// The attachments that have lost a presence to another node since the last call, as sessions
     /// and epochs. The other node knows an attachment of the session that seems to be later.
     pub fn take_displaced(&mut self) -> BTreeSet<(SessionId, u64)> {

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use waxwing_base::types::{Time, Topic};
-use waxwing_presence::{Count, Owner, Reference, Track, Untrack, shard_of};
+use waxwing_presence::{Count, Owner, Reference, SHARDS, Track, Untrack, shard_of};
 
 use super::nodes::{replica, session, topic};
 use crate::shard::Shards;
@@ -164,7 +164,7 @@ struct Simulation {
     now: Time,
     shards: Shards,
     watches: Watches,
-    ticker: Ticker,
+    tickers: [Ticker; SHARDS],
     topics: Vec<Topic>,
     readers: Vec<Reader>,
 }
@@ -177,14 +177,20 @@ impl Simulation {
             shards: Shards::new(&replica("a", 1)),
             // Small chunks, so that lists change while they are read.
             watches: Watches::with_chunk_size(1 + (seed % 4) as usize),
-            ticker: Ticker::new(INTERVAL),
+            tickers: std::array::from_fn(|shard| Ticker::new(shard, INTERVAL)),
             topics: ["room", "hall", "attic"].map(topic).into(),
             readers: Vec::new(),
         }
     }
 
+    fn run_tickers(&mut self) {
+        for ticker in &mut self.tickers {
+            let _next = ticker.run(&self.shards, &self.watches, self.now);
+        }
+    }
+
     fn tick(&mut self) -> Result<(), String> {
-        let _next = self.ticker.run(&self.shards, &self.watches, self.now);
+        self.run_tickers();
         for reader in &mut self.readers {
             if self.rng.random_ratio(2, 3) {
                 reader.read_all()?;
@@ -263,7 +269,7 @@ impl Simulation {
     fn settle(&mut self) -> Result<(), String> {
         for _ in 0..60 {
             self.now = self.now + INTERVAL;
-            let _next = self.ticker.run(&self.shards, &self.watches, self.now);
+            self.run_tickers();
             self.readers.iter_mut().try_for_each(Reader::read_all)?;
         }
         for reader in &self.readers {
@@ -322,8 +328,11 @@ fn track_many(shards: &Shards, topic: &Topic, count: usize) {
 
 #[test]
 fn new_watchers_of_a_tick_share_one_snapshot() {
-    let (shards, watches, mut ticker) =
-        (Shards::new(&replica("a", 1)), Watches::new(), Ticker::new(INTERVAL));
+    let (shards, watches, mut ticker) = (
+        Shards::new(&replica("a", 1)),
+        Watches::new(),
+        Ticker::new(shard_of(&topic("room")), INTERVAL),
+    );
     let topic = topic("room");
     track_many(&shards, &topic, 2_500);
     let mailboxes: Vec<_> =
@@ -345,8 +354,11 @@ fn new_watchers_of_a_tick_share_one_snapshot() {
 
 #[test]
 fn watcher_with_bound_gets_counts_of_long_list() {
-    let (shards, watches, mut ticker) =
-        (Shards::new(&replica("a", 1)), Watches::new(), Ticker::new(INTERVAL));
+    let (shards, watches, mut ticker) = (
+        Shards::new(&replica("a", 1)),
+        Watches::new(),
+        Ticker::new(shard_of(&topic("room")), INTERVAL),
+    );
     let (topic, mut now) = (topic("room"), Time::ZERO);
     let mailbox = Arc::new(Mailbox { room: 1_000, waiting: Mutex::default() });
     let watching = Watching { counts_only: false, list_max: Some(20) };
@@ -383,8 +395,11 @@ fn watcher_with_bound_gets_counts_of_long_list() {
 
 #[test]
 fn stuck_watcher_releases_its_snapshot() {
-    let (shards, watches, mut ticker) =
-        (Shards::new(&replica("a", 1)), Watches::new(), Ticker::new(INTERVAL));
+    let (shards, watches, mut ticker) = (
+        Shards::new(&replica("a", 1)),
+        Watches::new(),
+        Ticker::new(shard_of(&topic("room")), INTERVAL),
+    );
     let topic = topic("room");
     track_many(&shards, &topic, 1_500);
     let stuck = Arc::new(Mailbox { room: 1, waiting: Mutex::default() });

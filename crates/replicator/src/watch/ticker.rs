@@ -1,5 +1,5 @@
-//! Schedules the ticks of watched topics. A topic that was quiet ticks at once, and any other a
-//! full interval after its last tick.
+//! Schedules the ticks of the watched topics in one shard. A topic that was quiet ticks at once,
+//! and any other a full interval after its last tick.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +18,7 @@ const TOPICS_MAX: usize = 250;
 
 #[derive(Debug)]
 pub(crate) struct Ticker {
+    shard: usize,
     interval: Duration,
     /// The number orders topics with the same time.
     due: BTreeMap<(Time, u64), Topic>,
@@ -31,8 +32,9 @@ pub(crate) struct Ticker {
 }
 
 impl Ticker {
-    pub(crate) fn new(interval: Duration) -> Self {
+    pub(crate) fn new(shard: usize, interval: Duration) -> Self {
         Self {
+            shard,
             interval: interval.max(INTERVAL_MIN),
             due: BTreeMap::new(),
             is_wanted: HashMap::default(),
@@ -46,7 +48,7 @@ impl Ticker {
     /// run again. That is `now` while there is more to do.
     pub(crate) fn run(&mut self, shards: &Shards, watches: &Watches, now: Time) -> Option<Time> {
         let mut changed = std::mem::take(&mut self.changed);
-        shards.take_to_tick(&mut changed);
+        shards.take_to_tick(self.shard, &mut changed);
         for topic in changed.drain(..) {
             self.schedule(topic, now, true);
         }
