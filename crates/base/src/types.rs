@@ -6,6 +6,7 @@ pub mod epoch;
 pub mod hex;
 pub mod namespace;
 pub mod node;
+pub mod rare_map;
 pub mod session;
 pub mod small_set;
 pub mod time;

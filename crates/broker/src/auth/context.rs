@@ -81,6 +81,12 @@ impl AuthContext {
         }
     }
 
+    /// Whether both have the same key, or tokens of the same user.
+    pub(crate) fn is_same_client(&self, other: &Self) -> bool {
+        (&self.namespace, self.is_token(), self.key_id(), self.subject())
+            == (&other.namespace, other.is_token(), other.key_id(), other.subject())
+    }
+
     /// The first patterns that the client may subscribe to, whatever its key denies. None for a
     /// client that needs no key.
     pub(crate) fn allowed_topics(&self) -> impl Iterator<Item = &[u8]> {

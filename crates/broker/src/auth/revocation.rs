@@ -1,8 +1,9 @@
 //! Ends the clients of revoked and changed keys.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use waxwing_base::types::{Namespace, SessionId};
 use waxwing_control::model::AccessChange;
 use waxwing_rights::AccessPolicy;
@@ -20,7 +21,7 @@ pub(crate) struct ByKey<T> {
 
 impl<T> Default for ByKey<T> {
     fn default() -> Self {
-        Self { keys: HashMap::new(), tokens: HashMap::new() }
+        Self { keys: HashMap::default(), tokens: HashMap::default() }
     }
 }
 

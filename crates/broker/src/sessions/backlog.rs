@@ -14,7 +14,7 @@ impl Broker {
     /// function that ends the attachment and frees them.
     pub fn backlogs(&self) -> impl Iterator<Item = (usize, Duration, impl FnOnce() + use<>)> {
         let now = self.shared.clock.now();
-        self.shared.attachment_slices(|_| true).flatten().filter_map(move |state| {
+        self.shared.attachment_slices().flatten().filter_map(move |state| {
             let (bytes, waited) = state.mailbox.backlog(now)?;
             let evict = move || {
                 state.end(DisconnectReason::MemoryShort);

@@ -43,12 +43,11 @@ impl Drop for Attachment {
         let topics: Vec<Topic> = subscriptions.topics.iter().take(TOPICS_MAX).cloned().collect();
         let mut remains = Remains::new(self, subscriptions);
         shared.supervisor.run_in_steps(Task::EndedClient, move || remains.end_some());
+        shared.end_page(&self.state);
         {
             let mut table = shared.table.lock();
-            if let Some(page) = table.pages.remove(&self.state.id) {
-                shared.release_forgotten(&self.state, &page);
-            }
             table.attachments.remove(&self.state.id);
+            table.kept_alive.remove(&self.state.id);
             table.attachments_by_key.remove(&self.info.auth, self.state.id);
             if let Some(ends) = self.info.ends {
                 table.expiries.remove(&(ends, self.state.id));

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, SessionId, Time};
-use waxwing_pubsub::split_map::{SplitKey, SplitMap};
+use waxwing_pubsub::split_map::SplitMap;
 use waxwing_router::{SessionKnown, SessionMoved};
 
 use lingers::Lingers;
@@ -485,8 +485,6 @@ impl From<Stored> for Entry {
 /// The number of an attachment of this node. Never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct AttachmentId(pub(crate) u64);
-
-impl SplitKey for AttachmentId {}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Input {

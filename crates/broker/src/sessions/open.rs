@@ -248,6 +248,7 @@ impl Broker {
             return Err(refused);
         }
         table.attachments.insert(attachment, state.clone());
+        table.kept_alive.extend(encoder.keep_alive().map(|_| attachment));
         table.attachments_by_key.insert(auth, attachment);
         table.expiries.extend(ends.map(|ends| (ends, attachment)));
         if is_draining {

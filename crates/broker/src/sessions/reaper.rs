@@ -88,7 +88,8 @@ impl BrokerInner {
         has_more
     }
 
-    /// The work of each second. It visits all clients only if the addresses of the nodes change.
+    /// The work of each second. It visits no page, and all gRPC clients only if the addresses of
+    /// the nodes change.
     async fn run_round(&self, rounds: &mut Rounds, budget: &mut YieldBudget) {
         let limits = self.limits.get();
         for (session, epoch) in self.replicator.take_displaced() {
@@ -111,7 +112,7 @@ impl BrokerInner {
         let is_due = move |id: AttachmentId| id.0 % shares == share;
         let announcement = Announcement::of(&self.membership.members());
         let has_news = announcement.is_some() && announcement != rounds.announced;
-        let mut slices = self.attachment_slices(move |id| has_news || is_due(id));
+        let mut slices = self.kept_alive_slices(move |id| has_news || is_due(id));
         while let Some(slice) = budget.next(async { slices.next() }).await {
             for state in slice {
                 announcement.iter().for_each(|it| it.send(&state));

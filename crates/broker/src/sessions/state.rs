@@ -1,7 +1,6 @@
 //! The state of an attachment, shared by its reader, its writer, the session table and the reaper.
 //! The first of them to end the attachment sets the reason.
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering, fence};
 use std::sync::{Arc, OnceLock};
@@ -10,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use waxwing_base::types::rare_map::RareMap;
 use waxwing_base::types::{SessionId, Time, Topic};
 use waxwing_config::Limits;
 use waxwing_config::limits::LimitsHandle;
@@ -19,6 +19,7 @@ use waxwing_replicator::{Update, WatchId};
 use waxwing_runtime::supervise::Shutdown;
 
 use crate::auth::admissions::{self, Admissions};
+use crate::requests::presence::Page;
 use crate::sessions::decisions::AttachmentId;
 use crate::sessions::departures::Departure;
 use crate::sessions::open::Welcome;
@@ -32,7 +33,8 @@ pub trait EventEncoder: Sync {
     /// `None` if the protocol has no GOAWAY. The node then disconnects the client when it closes its
     /// ports.
     fn go_away(&self, away: &GoAway) -> Option<Bytes>;
-    /// The addresses of the ready nodes. `None` if the protocol has none.
+    /// The addresses of the ready nodes. `None` if the protocol has none. Only a protocol with a
+    /// `keep_alive` receives them.
     fn endpoints(&self, _addresses: &[String]) -> Option<Bytes> {
         None
     }
@@ -106,8 +108,10 @@ pub(crate) struct AttachmentState {
 pub(crate) struct Extras {
     pub(crate) admissions: Admissions,
     /// The topics whose presence the client watches.
-    pub(crate) watches: Mutex<HashMap<Topic, Watch>>,
+    pub(crate) watches: Mutex<RareMap<Topic, Watch>>,
     pub(crate) departure: Mutex<Departure>,
+    /// Set for a page that has brought its own secret.
+    pub(crate) page: OnceLock<Box<Mutex<Page>>>,
     /// Set by the client's first request to a group.
     pub(crate) inbox: OnceLock<Box<waxwing_router::Inbox>>,
     /// The digest of the nodes' addresses that the client has received last.
@@ -183,19 +187,23 @@ impl AttachmentState {
         self.extras.get().map(|extras| &extras.endpoints)
     }
 
+    pub(crate) fn page(&self) -> Option<MutexGuard<'_, Page>> {
+        Some(self.extras.get()?.page.get()?.lock())
+    }
+
     pub(crate) fn admissions(&self) -> &Admissions {
         self.extras.get().map_or(&admissions::NONE, |extras| &extras.admissions)
     }
 
     /// The topics whose presence the client watches. `None` if `extras` does not exist yet.
-    pub(crate) fn watches(&self) -> Option<MutexGuard<'_, HashMap<Topic, Watch>>> {
+    pub(crate) fn watches(&self) -> Option<MutexGuard<'_, RareMap<Topic, Watch>>> {
         self.extras.get().map(|extras| extras.watches.lock())
     }
 
     /// Removes all watches and returns their ids.
     pub(crate) fn take_watches(&self) -> Vec<WatchId> {
         let Some(mut watches) = self.watches() else { return Vec::new() };
-        watches.drain().map(|(_, watch)| watch.id).collect()
+        watches.take_values().map(|watch| watch.id).collect()
     }
 
     pub(crate) fn info(&self) -> Arc<ClientInfo> {

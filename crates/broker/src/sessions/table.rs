@@ -19,7 +19,6 @@ use waxwing_runtime::supervise::blocking_if_large;
 use crate::auth::http_writers::HttpWriters;
 use crate::auth::revocation::ByKey;
 use crate::lease_sessions::LeaseSessions;
-use crate::requests::presence::Page;
 use crate::sessions::decisions::{AttachmentId, Input, Output, Sessions};
 use crate::sessions::departures::Departures;
 use crate::sessions::state::{AttachmentState, ClientInfo};
@@ -32,10 +31,10 @@ pub(crate) struct Table {
     pub(crate) sessions: Sessions,
     /// Ordered, so that a pass can release the lock and continue later.
     pub(crate) attachments: BTreeMap<AttachmentId, Arc<AttachmentState>>,
+    /// The attachments whose protocol needs keep-alives. Pages need none.
+    pub(crate) kept_alive: BTreeSet<AttachmentId>,
     pub(crate) attachments_by_key: ByKey<AttachmentId>,
-    /// The attachments of pages that have brought their own secret.
-    pub(crate) pages: SplitMap<AttachmentId, Page>,
-    /// The sessions of these pages, also while they linger.
+    /// The sessions of pages that have brought their own secret, also while they linger.
     pub(crate) announced: SplitMap<SessionId, AnnouncedSession>,
     /// The client of each session, lingering sessions included. Ordered, so that a list of some
     /// sessions doesn't visit the others.
@@ -67,16 +66,28 @@ pub(crate) enum AttachmentEffect {
 }
 
 impl BrokerInner {
-    /// The selected attachments in slices. The table is locked only while a slice is read.
-    pub(crate) fn attachment_slices(
+    /// All attachments in slices. The table is locked only while a slice is read.
+    pub(crate) fn attachment_slices(&self) -> impl Iterator<Item = Vec<Arc<AttachmentState>>> {
+        let mut after = AttachmentId(0);
+        std::iter::from_fn(move || {
+            let table = self.table.lock();
+            let next = table.attachments.range((Excluded(after), Unbounded)).take(SLICE);
+            let slice = Vec::from_iter(next.map(|(_, state)| state.clone()));
+            after = slice.last()?.id;
+            Some(slice)
+        })
+    }
+
+    /// Like `attachment_slices`, for the selected ones of `Table::kept_alive`.
+    pub(crate) fn kept_alive_slices(
         &self,
         is_selected: impl Fn(AttachmentId) -> bool,
     ) -> impl Iterator<Item = Vec<Arc<AttachmentState>>> {
         let mut after = AttachmentId(0);
         std::iter::from_fn(move || {
             let (table, mut slice, before) = (self.table.lock(), Vec::new(), after);
-            for (id, state) in table.attachments.range((Excluded(after), Unbounded)).take(SLICE) {
-                slice.extend(is_selected(*id).then(|| state.clone()));
+            for id in table.kept_alive.range((Excluded(after), Unbounded)).take(SLICE) {
+                slice.extend(is_selected(*id).then(|| table.attachments[id].clone()));
                 after = *id;
             }
             (after != before).then_some(slice)
@@ -86,7 +97,7 @@ impl BrokerInner {
     /// Visits all attachments without the table's lock. Other tasks continue on another thread.
     pub(crate) fn each_attachment(&self, visit: impl FnMut(Arc<AttachmentState>)) {
         let len = self.table.lock().attachments.len();
-        blocking_if_large(len, || self.attachment_slices(|_| true).flatten().for_each(visit));
+        blocking_if_large(len, || self.attachment_slices().flatten().for_each(visit));
     }
 
     /// Looks the ids up in the table, with one lock for each slice.
@@ -180,14 +191,18 @@ impl Table {
 
     /// Replaces the client of a session.
     pub(crate) fn set_client(&mut self, session: SessionId, info: &Arc<ClientInfo>) {
-        self.remove_client(session);
+        let before = self.clients.insert(session, info.clone());
+        // The next page of a tab usually has the same user.
+        if before.as_ref().is_some_and(|before| before.auth.is_same_client(&info.auth)) {
+            return;
+        }
+        self.remove_from_indexes(session, before);
         self.clients_by_key.insert(&info.auth, session);
         self.users.insert(&info.auth, session);
-        self.clients.insert(session, info.clone());
     }
 
-    fn remove_client(&mut self, session: SessionId) {
-        if let Some(info) = self.clients.remove(&session) {
+    fn remove_from_indexes(&mut self, session: SessionId, info: Option<Arc<ClientInfo>>) {
+        if let Some(info) = info {
             self.clients_by_key.remove(&info.auth, session);
             self.users.remove(&info.auth, session);
         }
@@ -241,7 +256,8 @@ impl Table {
                     effects.extend(state.map(|state| AttachmentEffect::End(state, (*why).into())));
                 }
                 Output::Gone(session) => {
-                    self.remove_client(*session);
+                    let info = self.clients.remove(session);
+                    self.remove_from_indexes(*session, info);
                     self.session_permits.remove(session);
                     self.announced.remove(session);
                 }

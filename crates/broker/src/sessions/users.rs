@@ -1,8 +1,7 @@
 //! The sessions of each user. This counts the connected users, and finds their sessions without
 //! visiting all clients.
 
-use std::collections::HashMap;
-
+use foldhash::HashMap;
 use waxwing_base::types::small_set::SmallSet;
 use waxwing_base::types::{Namespace, SessionId};
 use waxwing_pubsub::split_map::SplitMap;

@@ -13,11 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::MutexGuard;
+use parking_lot::Mutex;
 use waxwing_base::types::{SessionId, Time};
 use waxwing_pubsub::Copies;
 use waxwing_router::{PageLookup, PageProbe, PageState, SessionKnown};
 
+use crate::sessions::decisions::SessionView;
 use crate::sessions::open::{ConnectRequest, SessionOrigin, parse_token};
 use crate::sessions::state::{AttachmentState, EventEncoder};
 use crate::sessions::table::Table;
@@ -35,7 +36,7 @@ const JOIN_TIME: Duration = Duration::from_secs(1);
 /// The attachment of a page.
 #[derive(Debug)]
 pub(crate) struct Page {
-    /// `None` if the connection has no pings.
+    /// `None` if the connection has no pings, or has ended.
     ping: Option<Bytes>,
     has_answered: bool,
     /// When the presences of earlier pages end.
@@ -73,8 +74,8 @@ impl Broker {
         let announced = shared.router.announce_page(session, &lookup);
         let forgotten_end = shared.clock.now() + linger_left.max(JOIN_TIME);
         let page = Page { ping, has_answered: false, forgotten_end };
+        attachment.state.extras().page.get_or_init(|| Box::new(Mutex::new(page)));
         let mut table = shared.table.lock();
-        table.pages.insert(attachment.id(), page);
         // The session may have ended meanwhile.
         if table.sessions.view(session).is_some() {
             table.announced.insert(session, announced);
@@ -86,7 +87,7 @@ impl Broker {
 impl Attachment {
     /// The page has answered a ping.
     pub fn note_pong(&self) {
-        if let Some(page) = self.shared.table.lock().pages.get_mut(&self.id()) {
+        if let Some(mut page) = self.state.page() {
             page.has_answered = true;
         }
     }
@@ -94,7 +95,7 @@ impl Attachment {
     /// The time that the page has to track the presences of earlier pages again. Call
     /// `untrack_forgotten` after it. `None` if the session is new.
     pub fn time_to_track(&self) -> Option<Duration> {
-        let end = self.shared.table.lock().pages.get(&self.id())?.forgotten_end;
+        let end = self.state.page()?.forgotten_end;
         (self.state.owner().epoch > 1).then(|| end.since(self.shared.clock.now()))
     }
 
@@ -126,31 +127,43 @@ impl BrokerInner {
     /// What this node knows of the session's page.
     pub(crate) fn probe_page(&self, probe: PageProbe) -> (SessionKnown, PageState) {
         let table = self.table.lock();
-        let known = table.sessions.view(probe.session).map(|view| view.known());
-        (known.unwrap_or_default(), self.page_state(table, probe))
+        let Some(view) = table.sessions.view(probe.session) else { return Default::default() };
+        let (linger_end, state) = (table.sessions.linger_end(probe.session), table.current(view));
+        drop(table);
+        let state = match (linger_end, state) {
+            (Some(end), _) => PageState::Lingering(end.since(self.clock.now())),
+            (None, Some(state)) => self.page_state(&state, probe),
+            (None, None) => PageState::Unknown,
+        };
+        (view.known(), state)
     }
 
-    fn page_state(&self, mut table: MutexGuard<'_, Table>, probe: PageProbe) -> PageState {
-        if let Some(end) = table.sessions.linger_end(probe.session) {
-            return PageState::Lingering(end.since(self.clock.now()));
-        }
-        let Some((state, page)) = table.page(probe.session) else { return PageState::Unknown };
+    fn page_state(&self, state: &AttachmentState, probe: PageProbe) -> PageState {
+        let Some(mut page) = state.page() else { return PageState::Unknown };
         if probe.pings {
             // The next page may take the session over.
-            self.release_forgotten(&state, page);
+            self.release_forgotten(state, &page);
         }
         let Some(ping) = page.ping.clone() else { return PageState::Unknown };
         page.has_answered &= !probe.pings;
         let has_answered = page.has_answered;
-        drop(table);
+        drop(page);
         if probe.pings {
             state.mailbox.push_event(ping);
         }
         if has_answered { PageState::Alive } else { PageState::Silent }
     }
 
+    /// Call this before the table loses the attachment, which may be that of a page.
+    pub(crate) fn end_page(&self, state: &AttachmentState) {
+        if let Some(mut page) = state.page() {
+            self.release_forgotten(state, &page);
+            page.ping = None;
+        }
+    }
+
     /// Lets the presences of earlier pages end on time, whatever happens to this attachment.
-    pub(crate) fn release_forgotten(&self, state: &AttachmentState, page: &Page) {
+    fn release_forgotten(&self, state: &AttachmentState, page: &Page) {
         let left = page.forgotten_end.since(self.clock.now());
         self.replicator.untrack_forgotten(&state.owner(), Some(left));
     }
@@ -158,17 +171,18 @@ impl BrokerInner {
     /// Ends the attachment of a page if it has this epoch. Other clients keep their epoch, so a
     /// higher one is really later.
     pub(crate) fn end_displaced(&self, session: SessionId, epoch: u64) {
-        let state = self.table.lock().page(session).map(|(state, _)| state);
-        if let Some(state) = state.filter(|state| state.owner().epoch == epoch) {
+        let table = self.table.lock();
+        let state = table.sessions.view(session).and_then(|view| table.current(view));
+        drop(table);
+        if let Some(state) = state.filter(|it| it.page().is_some() && it.owner().epoch == epoch) {
             state.end(DisconnectReason::Superseded);
         }
     }
 }
 
 impl Table {
-    /// The current attachment of the session, if it is that of a page.
-    fn page(&mut self, session: SessionId) -> Option<(Arc<AttachmentState>, &mut Page)> {
-        let id = self.sessions.view(session)?.attachment?;
-        Some((self.attachments.get(&id)?.clone(), self.pages.get_mut(&id)?))
+    /// The current attachment of a session.
+    fn current(&self, session: SessionView) -> Option<Arc<AttachmentState>> {
+        self.attachments.get(&session.attachment?).cloned()
     }
 }

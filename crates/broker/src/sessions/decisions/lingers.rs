@@ -2,8 +2,9 @@
 //!
 //! Invariant: both indexes hold the same sessions.
 
-use std::collections::{BTreeSet, BinaryHeap, HashMap};
+use std::collections::{BTreeSet, BinaryHeap};
 
+use foldhash::HashMap;
 use waxwing_base::types::{Namespace, SessionId, Time};
 
 #[derive(Debug, Default)]
