@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use waxwing_base::types::Time;
 use waxwing_pubsub::pieces::TOPIC_PREFIX;
+use waxwing_pubsub::split_map::{SplitKey, SplitMap};
 
 use super::view::View;
 
@@ -31,6 +32,10 @@ pub(crate) struct PartId(pub(crate) u64);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct GroupId(u64);
+
+impl SplitKey for PartId {}
+impl SplitKey for GroupId {}
+impl SplitKey for View {}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Tick(u64);
@@ -78,10 +83,10 @@ pub(crate) struct Render {
 pub(crate) struct Schedule<E> {
     pub(crate) limits: ScheduleLimits,
     tick: Tick,
-    parts: HashMap<PartId, Part<E>>,
-    groups: HashMap<GroupId, Group>,
-    by_view: HashMap<Arc<View>, GroupId>,
-    topics: HashMap<Arc<str>, Topic>,
+    parts: SplitMap<PartId, Part<E>>,
+    groups: SplitMap<GroupId, Group>,
+    by_view: SplitMap<Arc<View>, GroupId>,
+    topics: SplitMap<Arc<str>, Topic>,
     /// By the name of the parts. So slow renders delay no other kind of part.
     lanes: HashMap<Arc<str>, Lane>,
     timers: BTreeSet<(Time, Timer)>,
@@ -161,10 +166,10 @@ impl<E> Schedule<E> {
         Self {
             limits,
             tick: Tick::default(),
-            parts: HashMap::new(),
-            groups: HashMap::new(),
-            by_view: HashMap::new(),
-            topics: HashMap::new(),
+            parts: SplitMap::default(),
+            groups: SplitMap::default(),
+            by_view: SplitMap::default(),
+            topics: SplitMap::default(),
             lanes: HashMap::new(),
             timers: BTreeSet::new(),
             steps: VecDeque::new(),
@@ -222,7 +227,7 @@ impl<E> Schedule<E> {
 
     /// Drops the event if the part has ended.
     pub(crate) fn event(&mut self, id: PartId, event: E) {
-        self.parts.entry(id).and_modify(|part| part.events.push_back(event));
+        self.parts.modify(&id, |part| part.events.push_back(event));
         self.place(id);
     }
 
@@ -245,13 +250,13 @@ impl<E> Schedule<E> {
 
     /// The part keeps its view and its HTML, so a render that is due still happens.
     pub(crate) fn event_done_without_render(&mut self, id: PartId) {
-        self.parts.entry(id).and_modify(|part| part.place = Place::Outside);
+        self.parts.modify(&id, |part| part.place = Place::Outside);
         self.place(id);
     }
 
     /// The part must be paused.
     pub(crate) fn render_after_pause(&mut self, id: PartId) {
-        self.parts.entry(id).and_modify(|part| part.shows = None);
+        self.parts.modify(&id, |part| part.shows = None);
     }
 
     /// Returns whether the part was not paused before.
@@ -334,7 +339,7 @@ impl<E> Schedule<E> {
             match timer {
                 Timer::Visit(name) => self.visit(&name, now),
                 Timer::Rested(id) => {
-                    self.groups.entry(id).and_modify(|group| group.phase = Phase::Idle);
+                    self.groups.modify(&id, |group| group.phase = Phase::Idle);
                     self.advance(id);
                 }
             }
@@ -347,14 +352,14 @@ impl<E> Schedule<E> {
         (topic.has_timer, topic.next_visit) = (false, now + self.limits.pause);
         let (changed, ids) = (topic.changed, Vec::from_iter(topic.groups.iter().copied()));
         for id in ids {
-            self.groups.entry(id).and_modify(|it| it.is_marked |= Some(it.began) < changed);
+            self.groups.modify(&id, |it| it.is_marked |= Some(it.began) < changed);
             self.advance(id);
         }
     }
 
     fn hold_topics(&mut self, id: PartId, view: &View) {
         for name in &view.topics {
-            let topic = self.topics.entry(name.clone()).or_default();
+            let topic = self.topics.get_or_insert_with(name.clone(), Topic::default);
             topic.parts += 1;
             topic.piece_receivers.extend(name.starts_with(TOPIC_PREFIX).then_some(id));
         }
@@ -398,10 +403,10 @@ impl<E> Schedule<E> {
             let Some(part) = self.parts.get_mut(id) else { continue };
             part.shows = Some(render.began);
             if !std::mem::replace(&mut part.has_joined, true) {
-                self.groups.entry(render.group).and_modify(|group| group.joining -= 1);
+                self.groups.modify(&render.group, |group| group.joining -= 1);
             }
         }
-        self.groups.entry(render.group).and_modify(|group| group.failures = 0);
+        self.groups.modify(&render.group, |group| group.failures = 0);
         self.end_render(render, until);
         for id in audience {
             if let Some(view) = &view {
@@ -412,7 +417,9 @@ impl<E> Schedule<E> {
         }
         // Otherwise a backend that names new topics in each answer would be called without a pause.
         let new = view.and_then(|view| self.by_view.get(&view).copied());
-        if let Some(id) = new.filter(|id| self.groups[id].phase == Phase::Idle) {
+        if let Some(id) =
+            new.filter(|id| self.groups.get(id).is_some_and(|it| it.phase == Phase::Idle))
+        {
             self.rest(id, until);
         }
     }
@@ -443,10 +450,13 @@ impl<E> Schedule<E> {
     fn enter_group(&mut self, id: PartId) {
         let (since, is_current) = (self.next_tick(), self.is_current(id));
         let Some(part) = self.parts.get_mut(&id) else { return };
-        let group_id = *self.by_view.entry(part.view.clone()).or_insert(GroupId(since.0));
-        let group = self.groups.entry(group_id).or_insert_with(|| {
+        let group_id = *self.by_view.get_or_insert_with(part.view.clone(), || GroupId(since.0));
+        let group = self.groups.get_or_insert_with(group_id, || {
             for name in &part.view.topics {
-                self.topics.entry(name.clone()).or_default().groups.insert(group_id);
+                self.topics
+                    .get_or_insert_with(name.clone(), Topic::default)
+                    .groups
+                    .insert(group_id);
             }
             Group::new(part.view.clone(), since)
         });
@@ -469,7 +479,7 @@ impl<E> Schedule<E> {
             self.groups.remove(&group_id);
             self.by_view.remove(&part.view);
             for name in &part.view.topics {
-                self.topics.entry(name.clone()).and_modify(|it| _ = it.groups.remove(&group_id));
+                self.topics.modify(name, |it| _ = it.groups.remove(&group_id));
             }
         }
     }

@@ -13,7 +13,7 @@ mod renders;
 mod replays;
 mod turns;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -28,6 +28,7 @@ use waxwing_broker::AuthContext;
 use waxwing_handlers::HandlerError;
 use waxwing_pubsub::Batch;
 use waxwing_pubsub::pieces::TOPIC_PREFIX;
+use waxwing_pubsub::split_map::SplitMap;
 use waxwing_replicator::Query;
 use waxwing_webhook::Call;
 
@@ -70,12 +71,12 @@ pub(crate) struct Site {
     shared: Arc<Shared>,
     namespace: Namespace,
     schedule: Schedule<QueuedEvent>,
-    parts: HashMap<PartId, OpenPart>,
+    parts: SplitMap<PartId, OpenPart>,
     /// The latest time for the reply to each join.
     joins: BTreeSet<(Time, PartId)>,
     turns: Turns,
-    subscriptions: HashMap<Arc<str>, AbortHandle>,
-    piece_topics: HashMap<Arc<str>, PieceTopic>,
+    subscriptions: SplitMap<Arc<str>, AbortHandle>,
+    piece_topics: SplitMap<Arc<str>, PieceTopic>,
     recent_rows: RecentRows,
     changes: SelectAll<Abortable<BoxStream<'static, Change>>>,
     running: FuturesUnordered<BoxFuture<'static, Done>>,
@@ -130,11 +131,11 @@ impl Site {
             schedule: Schedule::new(schedule_limits(&shared)),
             shared,
             namespace,
-            parts: HashMap::new(),
+            parts: SplitMap::default(),
             joins: BTreeSet::new(),
             turns: Turns::default(),
-            subscriptions: HashMap::new(),
-            piece_topics: HashMap::new(),
+            subscriptions: SplitMap::default(),
+            piece_topics: SplitMap::default(),
             recent_rows: RecentRows::default(),
             changes: SelectAll::new(),
             running: FuturesUnordered::new(),
@@ -203,7 +204,7 @@ impl Site {
             Done::Event(answered) => self.finish_event(*answered).await,
             Done::Replay(waiting, response) => self.finish_replay(*waiting, response),
             Done::HasRoom(id) => {
-                self.parts.entry(id).and_modify(|part| part.has_turn = true);
+                self.parts.modify(&id, |part| part.has_turn = true);
                 self.schedule.set_pause(id, None);
                 self.repeat_output(id);
             }

@@ -2,7 +2,6 @@
 //!
 //! Invariant: the task yields regularly, and has no timer while nothing is due.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::task::coop::consume_budget;
 use waxwing_base::types::{NodeName, Time, Topic};
 use waxwing_membership::MemberState;
+use waxwing_pubsub::split_map::SplitMap;
 use waxwing_replicator::{Query, RECORDS};
 use waxwing_rights::AccessPolicy;
 use waxwing_router::SubscriptionObserver;
@@ -41,7 +41,7 @@ struct Reporting {
     table: Table,
     reporters: Reporters,
     /// The topics for which this node has recorded that it has subscribers.
-    subscribed: HashSet<Topic>,
+    subscribed: SplitMap<Topic, ()>,
     is_any_node_down: bool,
     is_cut_off: bool,
     calls: FuturesUnordered<BoxFuture<'static, Sent>>,
@@ -57,7 +57,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         policy: Arc::default(),
         table: Table::default(),
         reporters: Reporters::default(),
-        subscribed: HashSet::new(),
+        subscribed: SplitMap::default(),
         is_any_node_down: false,
         is_cut_off: false,
         calls: FuturesUnordered::new(),
@@ -133,7 +133,9 @@ impl Reporting {
             SubscriptionObserver::changed(&**observer, slice, true);
             consume_budget().await;
         }
-        for topic in self.subscribed.extract_if(|topic| !observer.is_reported(topic)) {
+        let topics = self.subscribed.iter().map(|(topic, ())| topic);
+        for topic in Vec::from_iter(topics.filter(|it| !observer.is_reported(it)).cloned()) {
+            self.subscribed.remove(&topic);
             shared.records.set_subscribers(&topic, false);
         }
         for (topic, _) in deps.replicator.topics() {
@@ -177,9 +179,9 @@ impl Reporting {
             // A subscription that waits for its handler is in the count, but has not begun.
             let has_any = self.shared.deps.router.local_subscriptions(&topic) > 0;
             let has_changed = if has_any {
-                has_begun && self.subscribed.insert(topic.clone())
+                has_begun && self.subscribed.insert(topic.clone(), ()).is_none()
             } else {
-                self.subscribed.remove(&topic)
+                self.subscribed.remove(&topic).is_some()
             };
             if has_changed {
                 self.shared.records.set_subscribers(&topic, has_any);

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use waxwing_base::types::{Namespace, Time};
+use waxwing_pubsub::split_map::{SplitKey, SplitMap};
 use waxwing_runtime::supervise::blocking_if_large;
 use waxwing_webhook::CallError;
 
@@ -59,15 +60,17 @@ pub(crate) struct Table {
     /// Extra time for the distance, added to the time that a record needs.
     pub(crate) margin: Duration,
     pub(crate) no_end_before: Time,
-    entries: HashMap<Subject, SubjectEntry>,
+    entries: SplitMap<Subject, SubjectEntry>,
     /// By the subject of their topic.
-    members: HashMap<Subject, TopicMembers>,
+    members: SplitMap<Subject, TopicMembers>,
     /// Number of absent subjects.
     absent: HashMap<Namespace, usize>,
     /// Has at most one item for each entry. The number tells equal times apart.
     due: BTreeMap<(Time, u64), Subject>,
     last_number: u64,
 }
+
+impl SplitKey for Subject {}
 
 #[derive(Debug, Default)]
 struct TopicMembers {
@@ -86,7 +89,9 @@ impl Table {
     }
 
     pub(crate) fn subjects(&self) -> Vec<Subject> {
-        blocking_if_large(self.entries.len(), || self.entries.keys().cloned().collect())
+        blocking_if_large(self.entries.len(), || {
+            self.entries.iter().map(|(subject, _)| subject.clone()).collect()
+        })
     }
 
     /// The subjects that have begun and not ended.
@@ -162,9 +167,12 @@ impl Table {
     }
 
     fn entry(&mut self, subject: &Subject) -> &mut SubjectEntry {
-        self.entries.entry(subject.clone()).or_insert_with(|| {
+        self.entries.get_or_insert_with(subject.clone(), || {
             if subject.user.is_some() {
-                self.members.entry(subject.of_topic()).or_default().all.insert(subject.clone());
+                self.members
+                    .get_or_insert_with(subject.of_topic(), TopicMembers::default)
+                    .all
+                    .insert(subject.clone());
             }
             SubjectEntry::default()
         })

@@ -14,10 +14,11 @@
 //! - The record of a stay depends only on its entry, so it can be written again at any time.
 //! - `due` has exactly the entries with a due time.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use waxwing_base::types::Time;
+use waxwing_pubsub::split_map::{SplitKey, SplitMap};
 
 use super::StayEnd;
 use super::record::{Record, StayState};
@@ -42,13 +43,15 @@ const RESULT_WITHIN: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    entries: HashMap<Channel, Entry>,
+    entries: SplitMap<Channel, Entry>,
     due: BTreeSet<(Time, Channel)>,
     /// Number of entries with `Phase::has_failed`.
     failed: usize,
     /// Whether `end_all` was called.
     is_ending: bool,
 }
+
+impl SplitKey for Channel {}
 
 #[derive(Debug)]
 struct Entry {
@@ -296,7 +299,7 @@ impl Table {
 
     /// Number of `leave` calls that the node sends, and that have no answer yet.
     pub(super) fn leaving(&self) -> usize {
-        self.entries.values().filter(|entry| entry.phase.is_leaving()).count()
+        self.entries.iter().filter(|(_, entry)| entry.phase.is_leaving()).count()
     }
 
     pub(super) fn forget(&mut self, channel: &Channel) {

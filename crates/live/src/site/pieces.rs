@@ -83,9 +83,7 @@ impl Site {
 
     fn remember(&mut self, topic: &Arc<str>, piece: &Piece) {
         if piece.kind == PieceKind::Output {
-            self.piece_topics
-                .entry(topic.clone())
-                .and_modify(|it| it.last_output = Some(piece.clone()));
+            self.piece_topics.modify(topic, |it| it.last_output = Some(piece.clone()));
             return;
         }
         let RecentRows { last, rows, bytes } = &mut self.recent_rows;
@@ -96,7 +94,7 @@ impl Site {
             && let Some((number, topic, row)) = rows.pop_front()
         {
             *bytes -= row.json.len();
-            self.piece_topics.entry(topic).and_modify(|it| it.dropped = number);
+            self.piece_topics.modify(&topic, |it| it.dropped = number);
         }
     }
 

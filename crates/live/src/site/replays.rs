@@ -51,7 +51,7 @@ impl Site {
         waiting: WaitingReplay,
         response: Result<String, PartError>,
     ) {
-        self.parts.entry(waiting.id).and_modify(|part| part.has_replay = false);
+        self.parts.modify(&waiting.id, |part| part.has_replay = false);
         let response = self.check_replay(&waiting).and(response);
         let WaitingReplay { id, reference, done, .. } = waiting;
         let _ = done.send(response.map(|it| self.send_reply(id, reference.as_deref(), &it)));
