@@ -241,14 +241,7 @@ fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, c
 /// Runs the command and returns its exit code. If this function were `async`, `main.rs` would
 /// compile all commands again.
 pub fn run(cli: Cli) -> ExitCode {
-    /// Tokio looks for ready sockets after running this many tasks. Its default is 61, which delays
-    /// established connections when many new ones arrive: each handshake keeps a task busy.
-    const SOCKETS_AFTER_TASKS: u32 = 13;
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if let Some(threads) = cli.threads() {
-        builder.worker_threads(threads);
-    }
-    let runtime = match builder.event_interval(SOCKETS_AFTER_TASKS).enable_all().build() {
+    let runtime = match waxwing_node::runtime(cli.threads()) {
         Ok(runtime) => runtime,
         Err(error) => return failure::tell(&anyhow::anyhow!("can't start threads: {error}")),
     };

@@ -61,7 +61,9 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 
 /// The folders in `crates` of the packages named `waxwing-…`.
 fn crates() -> Vec<PathBuf> {
-    let is_tool = |path: &PathBuf| path.ends_with("hot-paths") || path.ends_with("test-features");
+    let is_tool = |path: &PathBuf| {
+        ["crowd", "hot-paths", "test-features"].iter().any(|it| path.ends_with(it))
+    };
     entries(&Path::new(ROOT).join("crates")).filter(|path| !is_tool(path)).collect()
 }
 

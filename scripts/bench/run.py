@@ -3,8 +3,9 @@
 
 `cargo xtask bench NAME` builds the optimized program and runs this script. WAXWING_BIN names the
 program; the default is target/release/waxwing. `compare`, `groups`, `neighbour` and `scale` also
-need the example `load-generator`, which LOAD_GENERATOR names. Use an idle machine with Linux. The
-clients run on the same processors as the nodes.
+need the example `load-generator`, which LOAD_GENERATOR names. `crowd` needs the example `crowd`,
+which CROWD names. Use an idle machine with Linux. The clients run on the same processors as the
+nodes.
 
 Exit codes: 0 all targets are reached; 1 a target is missed, or a measurement has failed; 2 the
 machine can't measure a figure that has a target, or lacks a system to compare with.
@@ -32,6 +33,7 @@ from measurements import (
     compare,
     compression,
     cost,
+    crowd,
     groups,
     growth,
     instructions,
@@ -130,6 +132,9 @@ def command_line() -> argparse.ArgumentParser:
     add("tls", cost.compare_tls, rate=100_000, seconds=3.0, rounds=9)
     add("raft", raft.measure, rounds=5)
     add("growth", growth.measure, growth.PARTS, scale=1.0, rounds=3)
+    add("crowd", crowd.measure, idle=60, rounds=3).add_argument(
+        "--sizes", type=integers, default="100000,2000000", help=shown
+    )
     return parser
 
 

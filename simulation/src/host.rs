@@ -184,6 +184,7 @@ pub(crate) async fn run(
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();
     let environment = Environment {
         disk,
+        pages: None,
         network: Arc::new(SimulatedNetwork { local, switchboard }),
         clock: Clock::at(EPOCH_MS + clock_step_ms + u64::try_from(elapsed.as_millis())?),
     };

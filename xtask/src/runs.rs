@@ -79,6 +79,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   neighbour   what a busy namespace costs another one
   growth      joins, drains and kills with 10,000 tenants, or a million topics or presences
   scale       100,000 WebSockets on eight nodes: memory, a message to all, a killed node
+  crowd       two million pages on one node: joins, memory, messages to all
   cost        cost of a message, compared with an earlier program
   instructions  instruction counts of six kinds of single requests
   tls         cost of TLS
@@ -235,6 +236,10 @@ pub(crate) fn bench(arguments: &[&str]) -> Result<()> {
             let mut bench = python();
             if !wants_help && matches!(*name, "compare" | "groups" | "neighbour" | "scale") {
                 bench.env("LOAD_GENERATOR", build.example_path("load-generator")?);
+            }
+            if !wants_help && *name == "crowd" {
+                build.cargo("build", "crowd").args(["--example", "crowd"]).run()?;
+                bench.env("CROWD", build.path("examples/crowd"));
             }
             if !wants_help && matches!(*name, "compare" | "groups" | "clients") {
                 bench.env("PATH", path_with(install_other_servers(rest)?));

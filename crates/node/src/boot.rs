@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use anyhow::Context as _;
-use tokio::net::TcpListener;
 use waxwing_base::types::NodeName;
 use waxwing_broker::{Authenticator, Broker};
 use waxwing_changes::{Changes, ChangesDeps};
@@ -31,11 +30,12 @@ use waxwing_resp::{RespDeps, RespFront};
 use waxwing_router::{Router, RouterConfig, RouterHandle};
 use waxwing_runtime::metrics::Exporter;
 use waxwing_runtime::net::Listener;
+use waxwing_runtime::supervise::descriptors::Descriptors;
 use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Tls, WebTls};
 use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
 use waxwing_store::{DiskStore, SharedStore};
-use waxwing_web::{BackendApi, WebDeps, WebFront};
+use waxwing_web::{BackendApi, WebDeps, WebFront, WebPort};
 use waxwing_webhook::{BackendDeps, HttpTransport};
 
 use super::access::{self, AccessUpdater};
@@ -53,7 +53,7 @@ use crate::telemetry::LogLevel;
 pub(super) async fn start(
     config: Config,
     log: LogLevel,
-    Environment { network, clock, disk }: Environment,
+    Environment { network, clock, disk, pages }: Environment,
 ) -> anyhow::Result<Node> {
     let clock = clock.of_node();
     let database = database_address(&config)?;
@@ -305,7 +305,8 @@ pub(super) async fn start(
         supervisor.spawn(Task::FrontRedis, front.run(redis, shutdown.clone()));
     }
     if let Some(listener) = web {
-        start_web(&parts, listener, &status, &exporter, web_authenticator);
+        let port = pages.map_or(WebPort::Tcp(listener), |it| WebPort::Memory(it.into()));
+        start_web(&parts, port, &status, &exporter, web_authenticator);
     }
     if let Some(listener) = http {
         let sessions_ended = broker.drain_signals().sessions_ended.clone();
@@ -377,7 +378,7 @@ fn database_address(config: &Config) -> anyhow::Result<Option<Address>> {
 
 fn start_web(
     parts: &Parts,
-    listener: TcpListener,
+    mut port: WebPort,
     status: &StatusHandle,
     exporter: &Arc<Exporter>,
     authenticator: Authenticator,
@@ -400,6 +401,10 @@ fn start_web(
         Arc::new(move |request, from| Box::pin(routes.clone().respond(request, from)))
     });
     let topics = TopicRoutes::new(deps);
+    let descriptors = match &mut port {
+        WebPort::Tcp(_) => Descriptors::of_process(),
+        WebPort::Memory(listener) => listener.get_mut().descriptors.clone(),
+    };
     let front = WebFront::new(WebDeps {
         status: status.clone(),
         broker: parts.broker.clone(),
@@ -408,6 +413,7 @@ fn start_web(
         limits: parts.limits.clone(),
         supervisor: parts.supervisor.clone(),
         clock: parts.clock,
+        descriptors,
         tls: parts.web_tls.clone(),
         allow_plaintext: parts.config.security.allow_plaintext,
         topics: Arc::new(move |request, auth, from| {
@@ -423,7 +429,7 @@ fn start_web(
         }),
     });
     let shutdown = parts.supervisor.shutdown().clone();
-    parts.supervisor.spawn(Task::FrontWeb, front.run(listener, shutdown));
+    parts.supervisor.spawn(Task::FrontWeb, front.run(port, shutdown));
 }
 
 fn start_own_tasks(parts: &Arc<Parts>, drain_run: &Arc<DrainRun>) {

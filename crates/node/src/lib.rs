@@ -47,6 +47,7 @@ use waxwing_router::RouterHandle;
 use waxwing_runtime::log;
 use waxwing_runtime::net::{Host, SharedNetwork};
 use waxwing_runtime::supervise::{Clock, SharedCommands, Supervisor, Task};
+use waxwing_runtime::tls::memory_socket::MemoryListener;
 use waxwing_runtime::tls::{Tls, WebTls};
 use waxwing_status::StatusHandle;
 
@@ -64,6 +65,18 @@ pub use signals::{ReloadSignal, Signals};
 /// How long tasks have to end after the shutdown before the process ends without them.
 const END_TIME_MAX: Duration = Duration::from_secs(8);
 
+/// The runtime for a node. By default, it has one worker thread for each core.
+pub fn runtime(threads: Option<usize>) -> std::io::Result<tokio::runtime::Runtime> {
+    /// Tokio looks for ready sockets after running this many tasks. Its default is 61, which delays
+    /// established connections when many new ones arrive: each handshake keeps a task busy.
+    const SOCKETS_AFTER_TASKS: u32 = 13;
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if let Some(threads) = threads {
+        builder.worker_threads(threads);
+    }
+    builder.event_interval(SOCKETS_AFTER_TASKS).enable_all().build()
+}
+
 /// A running node.
 #[derive(Debug)]
 pub struct Node {
@@ -78,12 +91,14 @@ pub struct Environment {
     pub clock: Clock,
     /// Replaces the store in the data directory.
     pub disk: Option<waxwing_store::SharedStore>,
+    /// Replaces the sockets of the port for browsers, if that port is on.
+    pub pages: Option<MemoryListener>,
 }
 
 impl Environment {
     /// The network and the clock of the operating system.
     pub fn of_host() -> Self {
-        Self { network: Arc::new(Host), clock: Clock::new(), disk: None }
+        Self { network: Arc::new(Host), clock: Clock::new(), disk: None, pages: None }
     }
 }
 

@@ -11,7 +11,9 @@ pub struct Rate {
     pub burst: u64,
 }
 
+/// Without padding, because each page has three.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(Rust, packed(8))]
 pub struct Bucket {
     /// Available tokens in millionths, so that every microsecond counts. Negative if `charge` took
     /// tokens that were not available.

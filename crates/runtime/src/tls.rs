@@ -6,7 +6,7 @@
 //! - `peer` verifies the certificates of other nodes.
 //! - `accepted` is a server stream that does its handshake during the first read or write.
 //! - `client_socket` is a non-blocking socket that several tasks can use. `input` and `output` have its
-//!   buffers.
+//!   buffers. A benchmark replaces its connection by a `memory_socket`.
 //! - `web` has the certificate of the port for browsers.
 //! - `outgoing` connects to servers outside the cluster.
 //!
@@ -23,6 +23,7 @@ mod derived;
 pub mod input;
 pub mod issue;
 mod material;
+pub mod memory_socket;
 pub mod outgoing;
 pub mod output;
 mod peer;

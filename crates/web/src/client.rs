@@ -29,7 +29,7 @@ mod pushes;
 mod reports;
 mod token_wait;
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -40,6 +40,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
 use serde_json::value::RawValue;
+use waxwing_base::types::rare_map::RareMap;
 use waxwing_base::types::{Namespace, Time};
 use waxwing_broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
 use waxwing_changes::ChangesError;
@@ -119,10 +120,10 @@ pub(super) struct Client {
     receiver: Option<EventReceiver>,
     output: VecDeque<Bytes>,
     /// The key of each presence that this client has tracked, by topic.
-    presence_keys: HashMap<Box<str>, String>,
+    presence_keys: RareMap<Box<str>, String>,
     /// The client's stay in each topic whose handler has accepted it.
-    stays: HashMap<Box<str>, Stay>,
-    changes: BTreeMap<Box<str>, ChannelChanges>,
+    stays: RareMap<Box<str>, Stay>,
+    changes: RareMap<Box<str>, ChannelChanges>,
     /// Present if the client is a live page.
     parts: Option<Box<Parts>>,
     departure: Departure,
@@ -229,9 +230,9 @@ impl Client {
             session_number: 0,
             receiver: None,
             output: VecDeque::new(),
-            presence_keys: HashMap::new(),
-            stays: HashMap::new(),
-            changes: BTreeMap::new(),
+            presence_keys: RareMap::default(),
+            stays: RareMap::default(),
+            changes: RareMap::default(),
             parts: is_live.then(Box::default),
             departure: Departure::ByBroker,
             work: None,
@@ -330,7 +331,8 @@ impl Client {
             // A client with a slow handler can still send heartbeats and other events.
             let running = work.running.len() - work.handler_events;
             let pending = running + work.joins.len() + work.events.len() + work.behind_events.len();
-            !work.is_full && pending < self.shared.deps.limits.get().web_channels + PENDING_MAX
+            let channels_max = || self.shared.deps.limits.get().web_channels;
+            !work.is_full && (pending < PENDING_MAX || pending < channels_max() + PENDING_MAX)
         });
         has_place && self.output.len() < OUTPUT_MAX
     }
@@ -454,9 +456,9 @@ impl Client {
         let session = self.session.take();
         self.departure = Departure::ByBroker;
         self.session_number = self.session_number.wrapping_add(1);
-        self.presence_keys = HashMap::new();
-        self.stays = HashMap::new();
-        self.changes.clear();
+        self.presence_keys = RareMap::default();
+        self.stays = RareMap::default();
+        self.changes = RareMap::default();
         if let Some(work) = &mut self.work {
             work.subscribing.clear();
         }

@@ -55,7 +55,6 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use waxwing_broker::{AuthContext, Authenticator, Broker};
 use waxwing_changes::Changes;
@@ -70,7 +69,9 @@ use waxwing_runtime::tls::WebTls;
 use waxwing_status::StatusHandle;
 
 use limits::{AddressTable, RequestTable};
+pub use listener::WebPort;
 use poll::PollTable;
+use websocket::Alarms;
 
 /// The front's name in metrics and reports.
 const FRONT: &str = "web";
@@ -101,6 +102,7 @@ pub struct WebDeps {
     pub limits: LimitsHandle,
     pub supervisor: Supervisor,
     pub clock: Clock,
+    pub descriptors: Descriptors,
     /// `None` without a certificate for browsers.
     pub tls: Option<WebTls>,
     /// Whether every address may connect without TLS.
@@ -137,7 +139,7 @@ struct WebInner {
     sockets: Arc<AddressTable>,
     requests: RequestTable,
     polls: PollTable,
-    descriptors: Descriptors,
+    alarms: Alarms,
     /// Held while a TLS handshake needs the processor.
     handshakes: Semaphore,
     transport_log: LogLimit,
@@ -155,7 +157,7 @@ impl WebFront {
             sockets: Arc::default(),
             requests: RequestTable::default(),
             polls: PollTable::default(),
-            descriptors: Descriptors::of_process(),
+            alarms: Alarms::default(),
             handshakes: Semaphore::new(listener::handshakes_max()),
             transport_log: LogLimit::new(LOG_PAUSE),
             origin_log: LogLimit::new(LOG_PAUSE),
@@ -168,10 +170,14 @@ impl WebFront {
     }
 
     /// Serves until `shutdown`. Accepts no connections once the node has closed its ports.
-    pub fn run(self, listener: TcpListener, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+    pub fn run(self, listener: WebPort, shutdown: Shutdown) -> BoxFuture<'static, ()> {
         // The box keeps `node` from compiling the server again.
         Box::pin(async move {
-            listener::run(&self.shared, listener, shutdown).await;
+            tokio::select! {
+                biased;
+                () = listener::run(&self.shared, listener, shutdown) => {}
+                never = self.shared.alarms.run(self.shared.deps.clock) => match never {},
+            }
         })
     }
 }

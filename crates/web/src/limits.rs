@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use waxwing_base::types::Time;
 use waxwing_config::Limits;
 use waxwing_config::web::AddressRange;
+use waxwing_pubsub::split_map::SplitMap;
 use waxwing_rights::bucket::{Bucket, Rate};
 use waxwing_runtime::log;
 
@@ -145,7 +146,7 @@ impl WebInner {
 
 /// Counts the connections of each address.
 #[derive(Debug, Default)]
-pub(super) struct AddressTable(Mutex<HashMap<IpAddr, usize>>);
+pub(super) struct AddressTable(Mutex<SplitMap<IpAddr, usize>>);
 
 /// Counts one connection until it is dropped.
 #[derive(Debug)]
@@ -159,7 +160,7 @@ impl AddressTable {
     pub(super) fn take(self: &Arc<Self>, address: IpAddr, most: usize) -> Option<AddressPermit> {
         let address = network_of(address);
         let mut table = self.0.lock();
-        let count = table.entry(address).or_default();
+        let count = table.get_or_insert_with(address, || 0);
         if *count >= most {
             return None;
         }

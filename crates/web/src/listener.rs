@@ -9,6 +9,7 @@
 //! Thousands of clients can connect within a second, for example after another node was killed. So
 //! TLS handshakes leave half of the processors to the clients that are connected.
 
+mod port;
 mod proxy;
 mod spare;
 
@@ -31,7 +32,6 @@ use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioTimer;
 use parking_lot::Mutex;
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::task::coop::unconstrained;
 use waxwing_runtime::log;
@@ -45,6 +45,8 @@ use waxwing_runtime::tls::{WebTls, count_failure};
 use super::http_io::HttpIo;
 use super::limits::AddressPermit;
 use super::{FRONT, WebInner, respond};
+use port::Stream;
+pub use port::WebPort;
 use spare::{SparePlace, SparePlaces};
 
 /// Size limit of a request's head.
@@ -81,6 +83,10 @@ impl fmt::Debug for Upgrade {
 }
 
 impl Peer {
+    fn new(address: SocketAddr, is_encrypted: bool, permits: Permits) -> Self {
+        Self { address, is_encrypted, _permits: permits, upgrade: Mutex::default() }
+    }
+
     /// Stores `serve`. The connection's task calls it after writing the response.
     pub(super) fn after_upgrade(&self, upgrade: OnUpgrade, serve: ServeSocket) {
         *self.upgrade.lock() = Some(Upgrade(upgrade, serve));
@@ -119,20 +125,20 @@ pub(super) fn handshakes_max() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| processors.get().div_ceil(2))
 }
 
-pub(super) async fn run(shared: &Arc<WebInner>, listener: TcpListener, shutdown: Shutdown) {
+pub(super) async fn run(shared: &Arc<WebInner>, listener: WebPort, shutdown: Shutdown) {
     let port_closed = shared.deps.broker.drain_signals().ports_closed.clone();
-    let permit = |_: &TcpStream, from: SocketAddr| shared.take_socket(from.ip());
-    let mut spares = SparePlaces::new(shared.descriptors.reserved_max());
+    let permit = |_: &Stream, from: SocketAddr| shared.take_socket(from.ip());
+    let mut spares = SparePlaces::new(shared.deps.descriptors.reserved_max());
     let mut accept_loop = AcceptLoop::new(FRONT);
     loop {
         let next = accept_loop.next(|| listener.accept(), permit);
         let Some((stream, from, socket)) = port_closed.run_until_cancelled(next).await else {
             break;
         };
-        let has_room = shared.descriptors.has_room_for_page();
+        let has_room = shared.deps.descriptors.has_room_for_page();
         let spare = if has_room { None } else { Some(spares.take().await) };
         let (Place::Client(descriptor) | Place::Reserved(descriptor)) =
-            shared.descriptors.take_place();
+            shared.deps.descriptors.take_place();
         let (of_task, shutdown) = (shared.clone(), shutdown.clone());
         let connection = || async move {
             let permits = (socket, descriptor);
@@ -151,7 +157,7 @@ pub(super) async fn run(shared: &Arc<WebInner>, listener: TcpListener, shutdown:
 
 async fn serve(
     shared: Arc<WebInner>,
-    stream: TcpStream,
+    stream: Stream,
     from: SocketAddr,
     permits: Permits,
     spare: Option<&SparePlace>,
@@ -239,10 +245,14 @@ async fn serve_http(
 /// Reads the PROXY header if there must be one. Then does the TLS handshake, or accepts plain text.
 async fn open(
     shared: &WebInner,
-    mut stream: TcpStream,
+    stream: Stream,
     from: SocketAddr,
     mut permits: Permits,
 ) -> Result<(Io, Peer), NotOpened> {
+    let mut stream = match stream {
+        Stream::Tcp(stream) => stream,
+        Stream::Memory(socket) => return Ok((Io::Memory(socket), Peer::new(from, false, permits))),
+    };
     stream.set_nodelay(true)?;
     let sender = Sender::of(shared, from.ip());
     let mut address = from;
@@ -267,7 +277,7 @@ async fn open(
         handshake(shared, &io).await.inspect_err(|error| count_failure(FRONT, error))?;
     }
     let is_encrypted = is_tls || sender.ends_tls(tls.is_some());
-    Ok((io, Peer { address, is_encrypted, _permits: permits, upgrade: Mutex::default() }))
+    Ok((io, Peer::new(address, is_encrypted, permits)))
 }
 
 /// The other end of a connection.

@@ -11,7 +11,6 @@
 
 mod session;
 
-use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -29,6 +28,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use waxwing_front::request::read_body;
+use waxwing_pubsub::split_map::SplitMap;
 
 use super::WebInner;
 use super::admission::admit;
@@ -52,7 +52,7 @@ const GONE: &str = "poll.gone";
 
 /// The sessions of this node by their tokens. A token is a secret.
 #[derive(Default)]
-pub(super) struct PollTable(Mutex<HashMap<Arc<str>, SessionHandle>>);
+pub(super) struct PollTable(Mutex<SplitMap<Arc<str>, SessionHandle>>);
 
 impl fmt::Debug for PollTable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -13,6 +13,7 @@
 //! - Every end of a connection starts the linger of its session. Only a leave by the client ends
 //!   its presences at once.
 
+mod alarms;
 mod connection;
 mod line;
 mod output;
@@ -21,6 +22,7 @@ mod protocol;
 mod sizes;
 mod upgrade;
 
+pub(crate) use alarms::Alarms;
 pub(super) use protocol::{LastFrames, PING_INTERVAL, SocketClient};
 pub(super) use upgrade::{upgrade, upgrade_phoenix};
 

@@ -252,6 +252,8 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build-packages"]),
     check("viewers", "calls and deltas for 300 viewers of a live page", viewers)
         .if_changed("scripts/bench/measurements/live"),
+    check("crowd", "5,000 pages in memory, as in the benchmark of two million", crowd)
+        .if_changed("crates/crowd/ scripts/bench/measurements/crowd.py"),
     check("interface", "released commands, routes, metrics and items", released::interface),
 ];
 
@@ -632,6 +634,12 @@ fn requests() -> Result<()> {
 
 fn viewers() -> Result<()> {
     python_script("scripts/bench/run.py live --viewers 300 --seconds 0.2 --rounds 2").run()
+}
+
+fn crowd() -> Result<()> {
+    command("cargo build --locked --workspace --example crowd").run()?;
+    let mut play = python_script("scripts/bench/run.py crowd --sizes 5000 --idle 2 --rounds 1");
+    play.env("CROWD", target("debug/examples/crowd")).run()
 }
 
 fn restarts() -> Result<()> {

@@ -4,10 +4,12 @@
 //! Without TLS, calls go directly to the socket. With TLS, a lock protects the TLS state, so that
 //! all calls need only a shared reference.
 
+use std::future::poll_fn;
 use std::io::{self, IoSlice, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr};
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rustls::{ServerConfig, ServerConnection};
@@ -16,6 +18,7 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::HANDSHAKE_BYTES_MAX;
+use super::memory_socket::MemorySocket;
 
 /// Maximum number of reads while a connection closes.
 const CLOSE_READS_MAX: usize = 256;
@@ -24,6 +27,7 @@ const CLOSE_READS_MAX: usize = 256;
 pub enum Io {
     Plain(TcpStream),
     Tls(Box<TlsSocket>),
+    Memory(Box<dyn MemorySocket>),
 }
 
 /// A socket with TLS.
@@ -52,15 +56,16 @@ impl Io {
         Ok(Self::Tls(Box::new(TlsSocket { tcp, state: Mutex::new(state) })))
     }
 
-    fn tcp(&self) -> &TcpStream {
+    fn tcp(&self) -> Option<&TcpStream> {
         match self {
-            Self::Plain(tcp) => tcp,
-            Self::Tls(tls) => &tls.tcp,
+            Self::Plain(tcp) => Some(tcp),
+            Self::Tls(tls) => Some(&tls.tcp),
+            Self::Memory(_) => None,
         }
     }
 
     pub fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.tcp().local_addr()
+        self.tcp().ok_or(io::ErrorKind::Unsupported)?.local_addr()
     }
 
     pub fn detach(self) -> io::Result<Detached> {
@@ -70,6 +75,7 @@ impl Io {
                 let TlsSocket { tcp, state } = *tls;
                 Ok(Detached { tcp: tcp.into_std()?, state: Some(state.into_inner()) })
             }
+            Self::Memory(_) => Err(io::ErrorKind::Unsupported.into()),
         }
     }
 
@@ -85,7 +91,7 @@ impl Io {
     /// Completes the TLS handshake. Without TLS, it returns at once.
     pub async fn handshake(&self) -> io::Result<()> {
         match self {
-            Self::Plain(_) => Ok(()),
+            Self::Plain(_) | Self::Memory(_) => Ok(()),
             Self::Tls(tls) => tls.handshake().await,
         }
     }
@@ -95,14 +101,19 @@ impl Io {
         match self {
             Self::Plain(tcp) => receive(tcp, free),
             Self::Tls(tls) => tls.receive(free),
+            Self::Memory(socket) => match socket.read(free) {
+                Ok(read) => (Some(read), Ok(())),
+                Err(error) => (None, Err(error)),
+            },
         }
     }
 
     /// Waits until there are bytes to read or the connection has ended.
     pub async fn readable(&self) -> io::Result<()> {
-        match self {
-            Self::Tls(tls) if tls.has_plaintext() => Ok(()),
-            _ => self.tcp().readable().await,
+        match (self, self.tcp()) {
+            (Self::Tls(tls), _) if tls.has_plaintext() => Ok(()),
+            (_, Some(tcp)) => tcp.readable().await,
+            (_, None) => poll_fn(|cx| self.poll_read_ready(cx)).await,
         }
     }
 
@@ -111,11 +122,12 @@ impl Io {
             Self::Plain(tcp) => tcp.poll_read_ready(cx),
             Self::Tls(tls) if tls.has_plaintext() => Poll::Ready(Ok(())),
             Self::Tls(tls) => tls.tcp.poll_read_ready(cx),
+            Self::Memory(socket) => socket.poll_read_ready(cx).map(Ok),
         }
     }
 
     pub fn poll_write_ready(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.tcp().poll_write_ready(cx)
+        self.tcp().map_or(Poll::Ready(Ok(())), |tcp| tcp.poll_write_ready(cx))
     }
 
     /// Writes once, and returns the number of bytes accepted. With TLS, some of them may still wait
@@ -127,6 +139,7 @@ impl Io {
             Self::Plain(tcp) if slices.len() == 1 => tcp.try_write(&slices[0]),
             Self::Plain(tcp) => tcp.try_write_vectored(slices),
             Self::Tls(tls) => tls.write(slices),
+            Self::Memory(socket) => Ok(socket.write(slices)),
         }
     }
 
@@ -134,7 +147,7 @@ impl Io {
     #[inline]
     pub fn flush(&self) -> io::Result<()> {
         match self {
-            Self::Plain(_) => Ok(()),
+            Self::Plain(_) | Self::Memory(_) => Ok(()),
             Self::Tls(tls) => tls.flush(&mut tls.state.lock()),
         }
     }
@@ -152,32 +165,33 @@ impl Io {
     /// Makes the kernel free the unsent bytes when the socket closes.
     pub fn discard_at_close(&self) {
         // Otherwise the kernel frees them when it gives up sending.
-        let _ = SockRef::from(self.tcp()).set_linger(Some(std::time::Duration::ZERO));
+        let _ = self.tcp().map(|tcp| SockRef::from(tcp).set_linger(Some(Duration::ZERO)));
     }
 
     /// Shuts down the sending side. Bytes written before still arrive.
     pub fn shut_writing(&self) -> io::Result<()> {
         self.send_close_notify();
-        SockRef::from(self.tcp()).shutdown(Shutdown::Write)
+        self.tcp().map_or(Ok(()), |tcp| SockRef::from(tcp).shutdown(Shutdown::Write))
     }
 
     /// Shuts down the sending side and waits until the client closes the connection. Closing a
     /// socket with unread input would reset the connection, and the client would lose the last
     /// messages. A client that keeps sending is disconnected after `CLOSE_READS_MAX` reads.
     pub async fn close_gracefully(&self) {
+        let Some(tcp) = self.tcp() else { return };
         let mut discarded = [0; 4096];
         let mut is_shut = false;
         let mut reads = 0;
         while reads < CLOSE_READS_MAX {
             // The bytes are ignored, so they need not be decrypted.
-            match self.tcp().try_read(&mut discarded) {
+            match tcp.try_read(&mut discarded) {
                 Ok(0) => return,
                 Ok(_) => reads += 1,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     if !std::mem::replace(&mut is_shut, true) && self.shut_writing().is_err() {
                         return;
                     }
-                    if self.tcp().readable().await.is_err() {
+                    if tcp.readable().await.is_err() {
                         return;
                     }
                 }

@@ -268,6 +268,8 @@ impl Channels {
             self.channels.reserve_exact(1);
         }
         let at = self.find(&topic).unwrap_or_else(|at| at);
+        // Most clients have one or two channels, and a list would have room for four.
+        self.channels.reserve_exact(1);
         self.channels.insert(at, channel);
         steps.push(ChannelStep::Join(JoinStep {
             id: self.last_id,

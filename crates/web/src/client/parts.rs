@@ -259,7 +259,7 @@ impl Client {
         let guest = auth.subject().is_none().then(|| session.session().to_string());
         let Ok(request) = own_presence(auth, topic, guest.as_deref(), b"{}") else { return };
         let key = request.key.clone();
-        if !self.presence_keys.contains_key(&**topic) && session.track_as(auth, request).is_ok() {
+        if self.presence_keys.get(&**topic).is_none() && session.track_as(auth, request).is_ok() {
             self.presence_keys.insert((**topic).into(), key);
         }
     }

@@ -311,7 +311,7 @@ impl Client {
                 return Err(refusal);
             }
             // The other clients and the handlers learn at once that the earlier user has left.
-            self.stays.drain().for_each(|(_, stay)| stay.leave());
+            self.stays.take_values().for_each(|stay| stay.leave());
         }
         if let Some(session) = self.lose_channels(error.code()).filter(|_| is_other_client) {
             self.work().is_opening = true;

@@ -77,7 +77,7 @@ impl SparePlace {
 
     /// Returns false for the request of a page, unless there is room again.
     pub(super) fn admits(&self, shared: &WebInner, request: &Request) -> bool {
-        let (descriptors, headers) = (&shared.descriptors, request.headers());
+        let (descriptors, headers) = (&shared.deps.descriptors, request.headers());
         let is_backend = backend::is_backend(shared, headers);
         let route = Route::of(request.uri().path());
         let is_connected = route == Some(Route::LongPoll) && poll::has_session(shared, request);
@@ -99,7 +99,7 @@ impl SparePlace {
 
 /// Refuses a page at once, in a form after which it tries again.
 pub(super) async fn refuse(shared: &WebInner, from: SocketAddr, request: Request) -> Response {
-    shared.descriptors.report_refusal(FRONT, from);
+    shared.deps.descriptors.report_refusal(FRONT, from);
     let message = "this node has no room for more pages; try again";
     let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "node_full", message);
     let (parts, _) = request.into_parts();

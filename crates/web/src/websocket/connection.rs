@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use tokio::task::coop::unconstrained;
 use tokio::time::Sleep;
 use waxwing_base::types::Time;
 use waxwing_broker::EventReceiver;
@@ -50,8 +48,7 @@ pub(super) struct Connection<C> {
     pause: Option<Pin<Box<Sleep>>>,
     /// When bytes arrived last.
     heard: Time,
-    next_ping: Pin<Box<Sleep>>,
-    /// When `next_ping` ends. Turns before that time need not load the timer from memory.
+    /// The time of the task's alarm.
     ping_due: Time,
     /// For a client that only sends. Its events are read before other clients write, so that these
     /// writes include them.
@@ -91,7 +88,6 @@ impl<C: SocketClient> Connection<C> {
             is_known: client.is_known(),
             pause: None,
             heard: now,
-            next_ping: Box::pin(tokio::time::sleep(C::PING_INTERVAL)),
             ping_due: now,
             input_waker: None,
             _held: held,
@@ -163,7 +159,7 @@ impl<C: SocketClient> Connection<C> {
     /// Pings the client from time to time. Ready if it is gone, or if it must leave this node.
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         let now = self.shared.deps.clock.now();
-        if now >= self.ping_due && self.next_ping.as_mut().poll(cx).is_ready() {
+        if now >= self.ping_due {
             if self.pause.is_some() || !self.client.may_receive() {
                 // The node itself reads nothing.
                 self.heard = now;
@@ -190,13 +186,8 @@ impl<C: SocketClient> Connection<C> {
         departure.as_mut().poll(cx).map(|()| End::Close(C::drained()))
     }
 
-    fn ping_in(&mut self, wait: Duration, cx: &mut Context<'_>) {
-        self.ping_due = self.shared.deps.clock.now() + wait;
-        self.next_ping.set(tokio::time::sleep(wait));
-        // Without budget, Tokio would not start the timer.
-        if unconstrained(self.next_ping.as_mut()).poll_unpin(cx).is_ready() {
-            cx.waker().wake_by_ref();
-        }
+    fn ping_in(&mut self, wait: Duration, cx: &Context<'_>) {
+        self.ping_due = self.shared.alarms.set(self.shared.deps.clock.now() + wait, cx.waker());
     }
 
     /// Lets the client continue, and takes its answers and its new session.
@@ -356,8 +347,15 @@ fn bad_frame<C: SocketClient>(error: FrameError) -> End {
 mod tests {
     use std::time::Duration;
 
-    use super::{SILENCE_MAX, next_ping};
+    use super::{Connection, SILENCE_MAX, next_ping};
+    use crate::client::Client;
     use crate::websocket::PING_INTERVAL;
+
+    /// A node has very many connections. The limit is a size class of the allocator.
+    #[test]
+    fn connection_fits_into_its_size_class() {
+        assert!(size_of::<Connection<Client>>() <= 768, "{}", size_of::<Connection<Client>>());
+    }
 
     #[test]
     fn silent_client_is_pinged_for_a_minute() {
