@@ -1,5 +1,5 @@
-//! Counters that all threads change with each message. Each thread adds to a cache line of its own,
-//! so cores don't wait for each other. A reader adds the lines up.
+//! Counters that all threads change with each message. A thread adds to one of up to 8 cache lines,
+//! so cores rarely wait for each other. A reader adds the lines up.
 
 use std::num::NonZeroUsize;
 use std::sync::LazyLock;

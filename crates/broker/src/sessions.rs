@@ -8,6 +8,7 @@ pub(crate) mod decisions;
 pub(crate) mod departures;
 pub(crate) mod disconnect_reason;
 pub(crate) mod endpoints;
+pub(crate) mod late_ends;
 pub(crate) mod open;
 pub(crate) mod reaper;
 pub(crate) mod state;

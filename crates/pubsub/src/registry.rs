@@ -96,7 +96,7 @@ pub struct Registry {
     subscriptions: AtomicU64,
     /// Topics with more than `SLICE` subscribers.
     large_topics: AtomicU64,
-    /// All delivered messages, and those of them for each match, for the web and for HTTP.
+    /// Delivered messages: in total, to subscribers of each match, to the web and to HTTP.
     delivered: Counters<4>,
     dropped: AtomicU64,
     meters: Meters,

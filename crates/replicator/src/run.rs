@@ -33,7 +33,7 @@ impl Replicator {
         let _stops_tickers = stop.clone().drop_guard();
         for shard in 0..SHARDS {
             let (this, stop) = (self.clone(), stop.clone());
-            supervisor.spawn_unlisted(Task::Ticker, async move {
+            supervisor.spawn_unlisted(Task::PresenceTicker, async move {
                 let _stops_all = stop.clone().drop_guard();
                 tokio::select! {
                     biased;
@@ -76,8 +76,8 @@ impl Replicator {
         }
     }
 
-    /// Passes the changes of a shard to its watchers. Also continues the work that a large change
-    /// has left, so that the rest of its changes follows at once.
+    /// Passes a shard's changes to its watchers. Also handles the shard's due work, so a large
+    /// change continues at once.
     async fn tick_watches(&self, shard: usize) {
         let mut ticker = Ticker::new(shard, self.config.diff_interval);
         let (mut timer, mut timer_at) = (pin!(tokio::time::sleep(Duration::ZERO)), None);

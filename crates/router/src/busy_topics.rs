@@ -57,7 +57,7 @@ const fn draw(before: u64) -> u32 {
 }
 
 /// Whether a publish of `count` messages has a sample. `before` is the number of messages that the
-/// node had published.
+/// thread had published.
 pub(super) const fn has_sample(before: u64, count: u32) -> bool {
     draw(before) < count
 }

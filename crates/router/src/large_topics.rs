@@ -1,6 +1,6 @@
 //! A publish to a topic with very many subscribers runs in a task of its own.
 //!
-//! Such a publish yields between its slices, and others wait for the topic's turn meanwhile. The
+//! Such a publish yields between its slices, and other publishers wait for the topic's turn. The
 //! publisher's own task would continue behind all writers that it has woken, so each message would
 //! get a write of its own. The new task runs ahead of them, and the writes carry several messages.
 //!
@@ -10,7 +10,6 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use waxwing_base::types::Time;
@@ -18,8 +17,8 @@ use waxwing_runtime::supervise::Task;
 
 use super::{EnqueuedPublish, Publish, PublishError, Router};
 
-/// While the subscribers have fewer bytes to write, the publisher continues ahead of them. So the
-/// publishes of a pipeline share the writes, and still can't outrun them.
+/// The backlog below which the publisher continues ahead of the writers. So the publishes of a
+/// pipeline share the writes, and still can't outrun them.
 const SHARED_BYTES: usize = 16 << 10;
 
 impl Router {
@@ -43,12 +42,20 @@ impl Router {
                 },
             };
             let answer = || drop(result.send(done));
-            if router.registry.backlog(&topic) < SHARED_BYTES {
+            if router.registry.backlog_of_last_subscribers(&topic) < SHARED_BYTES {
                 waxwing_scheduler::wake_as_input(answer);
             } else {
                 answer();
             }
         });
-        Box::pin(enqueued.map(|done| done.expect("the task answers unless it panics")))
+        let shutdown = self.supervisor.shutdown().clone();
+        Box::pin(async move {
+            match enqueued.await {
+                Ok(done) => done,
+                // The runtime drops all tasks, and the caller is next.
+                Err(_) if shutdown.is_cancelled() => std::future::pending().await,
+                Err(_) => panic!("the task of a publish has panicked"),
+            }
+        })
     }
 }

@@ -77,8 +77,8 @@ impl Scheduler {
         self.start(namespace.cloned().or_else(turn::namespace), Lane::Other, future);
     }
 
-    /// Like `spawn`, for a task that always runs before the other tasks of its namespace. While
-    /// these wait, it gets half of the namespace's time.
+    /// Like `spawn`, in the lane for input. That lane gets half of the namespace's time while other
+    /// tasks wait.
     pub fn spawn_ahead(
         &self,
         namespace: &Namespace,

@@ -28,7 +28,7 @@ const SLICE_TASKS_MAX: usize = 64;
 const TAKEN_MAX: usize = 16;
 /// More runners become active when the active ones have not caught up for this time.
 const PATIENCE: Duration = Duration::from_millis(1);
-/// A backlog activates one runner for so many tasks. A runner needs about `PATIENCE` for them.
+/// The number of waiting tasks for each active runner. A runner needs about `PATIENCE` for them.
 const TASKS_PER_RUNNER: usize = 128;
 /// The least time that a task costs.
 const COST_MIN: Duration = Duration::from_micros(1);

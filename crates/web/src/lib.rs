@@ -173,10 +173,11 @@ impl WebFront {
     pub fn run(self, listener: WebPort, shutdown: Shutdown) -> BoxFuture<'static, ()> {
         // The box keeps `node` from compiling the server again.
         Box::pin(async move {
+            // The alarms come first, because a full accept queue uses up the task's budget.
             tokio::select! {
                 biased;
-                () = listener::run(&self.shared, listener, shutdown) => {}
                 never = self.shared.alarms.run(self.shared.deps.clock) => match never {},
+                () = listener::run(&self.shared, listener, shutdown) => {}
             }
         })
     }

@@ -15,7 +15,7 @@ from nodes import Failed, Node
 from measurements.growth_events import Cluster, Cost
 from measurements.grpc_sessions import field, publish, subscribe, track, watch
 from measurements.report import Report, progress
-from measurements.tools import PATIENCE_S
+from measurements.tools import PATIENCE_S, memory
 
 PAUSE_MAX_MS = 100
 CALLS_AT_ONCE = 500
@@ -59,8 +59,11 @@ def tenants(cluster: Cluster, size: int) -> None:
     cluster.start("--control-keys=true")
     # A cluster stores at most 10,000 namespaces, so the last tenant is a part of the size.
     *names, last = (f"org-{number}" for number in range(size))
+    before = memory([cluster.nodes[1].pid])
     with cluster.event("import"):
         keys = create_tenants(cluster.loaded, names)
+    grown = memory([cluster.nodes[1].pid]) - before
+    progress(f"  a stored tenant takes {grown / len(names):,.0f} bytes on each node")
     joins = b"".join(map(subscribe, ("user:1", "user:2", "room:1")))
     joins += track("room:1", "ann") + track("room:1", "bob")
     messages = 5 * (publish("user:1") + publish("user:2"))

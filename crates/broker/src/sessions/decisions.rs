@@ -128,15 +128,12 @@ impl Sessions {
     /// an attachment that the table has closed.
     pub(crate) fn session_of(&self, input: &Input) -> Option<SessionId> {
         match input {
-            Input::Hello(hello) => Some(hello.session),
             Input::Answered { session, attachment, .. }
             | Input::Lost { session, attachment }
             | Input::Bye { session, attachment, .. } => {
                 self.view(*session).is_some_and(|view| view.has(*attachment)).then_some(*session)
             }
-            Input::Moved(moved) => Some(moved.session),
-            Input::Kill { session } => Some(*session),
-            Input::Tick { .. } => None,
+            other => other.session(),
         }
     }
 
@@ -518,6 +515,20 @@ pub(crate) enum Input {
     Tick {
         lingering_max: usize,
     },
+}
+
+impl Input {
+    pub(crate) const fn session(&self) -> Option<SessionId> {
+        match self {
+            Self::Hello(Hello { session, .. })
+            | Self::Answered { session, .. }
+            | Self::Lost { session, .. }
+            | Self::Bye { session, .. }
+            | Self::Moved(SessionMoved { session, .. })
+            | Self::Kill { session } => Some(*session),
+            Self::Tick { .. } => None,
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -257,10 +257,10 @@ impl Broker {
             table.departures.add(attachment, pace, now, &mut endpoints::Random::new());
         }
         table.count_attached(&info, true);
-        table.set_client(session, &info);
+        let earlier_client = table.set_client(session, &info);
         let outputs = table.handle(Input::Hello(hello), now);
         let effects = table.effects(&outputs);
-        drop(table);
+        drop((table, earlier_client));
         crate::apply_effects(effects);
         shared.router.meters().of(info.auth.namespace()).connect(now);
         let shared = shared.clone();

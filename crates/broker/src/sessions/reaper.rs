@@ -65,7 +65,6 @@ impl BrokerInner {
         let mut table = self.table.lock();
         let outputs = table.handle(Input::Tick { lingering_max }, now);
         let effects = table.effects(&outputs);
-        self.notify_replicator(&outputs);
         for session in table.http_writers.take_expired(now) {
             self.replicator.ended(session);
         }
@@ -73,8 +72,12 @@ impl BrokerInner {
         let expired = table.take_expired(now);
         let away = table.departures.away.clone();
         let has_more = table.has_due(lingering_max, now);
+        let lock = table.late_ends.begin(&outputs);
+        let reporting = lock.lock();
         MutexGuard::unlock_fair(table);
 
+        self.notify_replicator(&outputs);
+        drop(reporting);
         apply_effects(effects);
         for state in expired {
             state.end(DisconnectReason::Expired);
@@ -88,8 +91,8 @@ impl BrokerInner {
         has_more
     }
 
-    /// The work of each second. It visits no page, and all gRPC clients only if the addresses of
-    /// the nodes change.
+    /// The work of each second. It visits a share of the gRPC clients, or all of them if the nodes'
+    /// addresses have changed.
     async fn run_round(&self, rounds: &mut Rounds, budget: &mut YieldBudget) {
         let limits = self.limits.get();
         for (session, epoch) in self.replicator.take_displaced() {

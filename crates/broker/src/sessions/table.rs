@@ -21,6 +21,7 @@ use crate::auth::revocation::ByKey;
 use crate::lease_sessions::LeaseSessions;
 use crate::sessions::decisions::{AttachmentId, Input, Output, Sessions};
 use crate::sessions::departures::Departures;
+use crate::sessions::late_ends::LateEnds;
 use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::sessions::users::Users;
 use crate::usage::SessionPermit;
@@ -54,6 +55,7 @@ pub(crate) struct Table {
     pub(crate) expiries: BTreeSet<(Time, AttachmentId)>,
     pub(crate) departures: Departures,
     pub(crate) lease_sessions: LeaseSessions,
+    pub(crate) late_ends: LateEnds,
     /// Wakes the reaper. See `note_deadlines`.
     pub(crate) new_deadline: Arc<Notify>,
 }
@@ -63,6 +65,8 @@ pub(crate) struct Table {
 pub(crate) enum AttachmentEffect {
     ReceiveOnly(Arc<AttachmentState>),
     End(Arc<AttachmentState>, DisconnectReason),
+    /// The client and the announcement of an ended session.
+    Free(Option<Arc<ClientInfo>>, Option<AnnouncedSession>),
 }
 
 impl BrokerInner {
@@ -148,7 +152,7 @@ impl BrokerInner {
     }
 
     /// Reports moved and ended sessions to the replicator, which keeps their presences. The caller
-    /// holds the table's lock. If an end were reported late, it could remove what the next
+    /// holds the table's lock, or uses `LateEnds`. Otherwise an end could remove what the next
     /// attachment of the session owns.
     pub(crate) fn notify_replicator(&self, outputs: &[Output]) {
         for output in outputs {
@@ -180,6 +184,7 @@ impl Table {
     /// Changes the session table. All changes go through here, so that those of sessions with
     /// leases are noted. It also wakes the reaper if the table has any deadline.
     pub(crate) fn handle(&mut self, input: Input, now: Time) -> Vec<Output> {
+        self.late_ends.wait_for(input.session());
         let session = (!self.lease_sessions.is_empty()).then(|| self.sessions.session_of(&input));
         let outputs = self.sessions.handle(input, now);
         if let Some(session) = session {
@@ -189,19 +194,23 @@ impl Table {
         outputs
     }
 
-    /// Replaces the client of a session.
-    pub(crate) fn set_client(&mut self, session: SessionId, info: &Arc<ClientInfo>) {
+    /// Replaces the client of a session. Returns the earlier one, to drop without the lock.
+    pub(crate) fn set_client(
+        &mut self,
+        session: SessionId,
+        info: &Arc<ClientInfo>,
+    ) -> Option<Arc<ClientInfo>> {
         let before = self.clients.insert(session, info.clone());
         // The next page of a tab usually has the same user.
-        if before.as_ref().is_some_and(|before| before.auth.is_same_client(&info.auth)) {
-            return;
+        if before.as_ref().is_none_or(|before| !before.auth.is_same_client(&info.auth)) {
+            self.remove_from_indexes(session, before.as_deref());
+            self.clients_by_key.insert(&info.auth, session);
+            self.users.insert(&info.auth, session);
         }
-        self.remove_from_indexes(session, before);
-        self.clients_by_key.insert(&info.auth, session);
-        self.users.insert(&info.auth, session);
+        before
     }
 
-    fn remove_from_indexes(&mut self, session: SessionId, info: Option<Arc<ClientInfo>>) {
+    fn remove_from_indexes(&mut self, session: SessionId, info: Option<&ClientInfo>) {
         if let Some(info) = info {
             self.clients_by_key.remove(&info.auth, session);
             self.users.remove(&info.auth, session);
@@ -257,9 +266,9 @@ impl Table {
                 }
                 Output::Gone(session) => {
                     let info = self.clients.remove(session);
-                    self.remove_from_indexes(*session, info);
+                    self.remove_from_indexes(*session, info.as_deref());
                     self.session_permits.remove(session);
-                    self.announced.remove(session);
+                    effects.push(AttachmentEffect::Free(info, self.announced.remove(session)));
                 }
                 Output::Ended { session, .. } => self.http_writers.forget(*session),
                 Output::QueryPeers { .. }
@@ -278,6 +287,7 @@ pub(crate) fn apply_effects(effects: Vec<AttachmentEffect>) {
         match effect {
             AttachmentEffect::ReceiveOnly(state) => state.set_receive_only(),
             AttachmentEffect::End(state, reason) => state.end(reason),
+            AttachmentEffect::Free(client, announced) => drop((client, announced)),
         }
     }
 }

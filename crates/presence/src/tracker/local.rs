@@ -320,8 +320,8 @@ impl Tracker {
     /// The attachment to this node has ended for good. Nothing changes if the session is attached
     /// to another node or held after a drain, because both have their own deadlines.
     ///
-    /// The caller ends the session in all shards, so this handles few claims. `tick` ends the
-    /// others.
+    /// The caller ends the session in all shards that know it, so this handles few claims. `tick`
+    /// ends the others.
     pub fn ended(&mut self, session: SessionId, now: Time, diff: &mut Diff) {
         let Some(known) = self.sessions.get_mut(session) else { return };
         if !matches!(known.state, SessionState::Attached { .. }) {

@@ -52,11 +52,15 @@ impl Registry {
         self.stripe(topic).lock().get(topic).map_or(0, |entry| entry.subscribers.len() as u64)
     }
 
-    /// The bytes that wait for the subscriber whose writer a push wakes last.
-    pub fn backlog(&self, topic: &Topic) -> usize {
-        let stripe = self.stripe(topic).lock();
-        let last = stripe.get(topic).and_then(|entry| entry.subscribers.as_slice().last());
-        last.map_or(0, |mailbox| mailbox.report().bytes)
+    /// The bytes that wait for a subscriber that a push reaches last. It is the median of five,
+    /// because one may be stalled, or be the publisher that excludes itself.
+    pub fn backlog_of_last_subscribers(&self, topic: &Topic) -> usize {
+        let (stripe, mut bytes) = (self.stripe(topic).lock(), [0; 5]);
+        let all = stripe.get(topic).map(|entry| entry.subscribers.as_slice()).unwrap_or_default();
+        for (bytes, mailbox) in bytes.iter_mut().zip(all.iter().rev()) {
+            *bytes = mailbox.report().bytes;
+        }
+        *bytes.select_nth_unstable(2).1
     }
 
     /// Appends topics of a namespace with local subscribers to `names`, in no particular order.

@@ -93,10 +93,13 @@ async fn pipeline_shares_writes_without_outrunning_them() {
     const MESSAGES: usize = 100;
     let (router, mailboxes) = crowded_router().await;
     let (writes, mut ended) = spawn_writers(&router, mailboxes, MESSAGES, |_| None);
-    let publisher = router.clone();
+    // The publisher is the last subscriber, and excludes itself.
+    let (publisher, own_session) = (router.clone(), SessionId([8; 16]));
+    router.0.registry.subscribe(&router.open_mailbox(own_session, Copies::One), &topic());
     spawn(&router, async move {
         for _ in 0..MESSAGES {
-            publisher.enqueue(message(), publisher.0.clock.now()).await.unwrap();
+            let message = Publish { exclude: Some(own_session), ..message() };
+            publisher.enqueue(message, publisher.0.clock.now()).await.unwrap();
         }
     });
     ended.recv().await;

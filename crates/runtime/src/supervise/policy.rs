@@ -29,7 +29,7 @@ pub enum Task {
     /// Publishes to a topic with very many subscribers.
     LargePublish,
     /// Passes the changes of one presence shard to its watchers.
-    Ticker,
+    PresenceTicker,
     /// Decides which of two nodes keeps a session that both have opened.
     SharedSession,
     /// Ends the subscriptions and watches of a client that had many.
@@ -191,7 +191,7 @@ impl Task {
             | Self::TopicNames
             | Self::Checkpoint
             | Self::LargePublish
-            | Self::Ticker
+            | Self::PresenceTicker
             | Self::SharedSession
             | Self::EndedClient
             | Self::HandlerCalls
@@ -223,7 +223,7 @@ impl Task {
             Self::TopicNames => "names-told",
             Self::Checkpoint => "checkpoint",
             Self::LargePublish => "large-publish",
-            Self::Ticker => "ticker",
+            Self::PresenceTicker => "presence-ticker",
             Self::SharedSession => "shared-session",
             Self::EndedClient => "ended-client",
             Self::HistoryCopier => "history-copier",

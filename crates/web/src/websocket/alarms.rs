@@ -1,10 +1,13 @@
 //! Wakes each WebSocket when its next ping is due.
 //!
-//! Tokio's timers don't suit millions of connections. Each takes 112 bytes, and Tokio sorts all that
-//! cross a multiple of 262 s again in one step, under its only lock for timers. An alarm is a waker
-//! in the list of its tick.
+//! Tokio's timers don't suit millions of connections. Each takes 112 bytes. Every 262 s, Tokio
+//! sorts many of them again under its only timer lock. An alarm is a waker in the list of its
+//! *slot*.
 //!
-//! Invariant: an alarm is never early. It can't be cancelled, so its task may have ended.
+//! Invariants:
+//!
+//! - An alarm is never early.
+//! - A connection has one alarm, which outlasts it by one ping interval at most.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -17,32 +20,32 @@ use waxwing_base::types::Time;
 use waxwing_runtime::supervise::Clock;
 
 /// An alarm is at most this late.
-const TICK_US: u64 = 100_000;
+const SLOT_US: u64 = 100_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Alarms {
-    by_tick: Mutex<BTreeMap<Time, Vec<Waker>>>,
+    by_slot: Mutex<BTreeMap<Time, Vec<Waker>>>,
     has_new_first: Notify,
 }
 
 impl Alarms {
     /// Wakes the task soon after `at`. Returns the time of the alarm.
     pub(super) fn set(&self, at: Time, task: &Waker) -> Time {
-        let tick = Time::from_micros(at.as_micros().next_multiple_of(TICK_US));
-        let mut by_tick = self.by_tick.lock();
-        if by_tick.first_key_value().is_none_or(|(first, _)| tick < *first) {
+        let slot = Time::from_micros(at.as_micros().next_multiple_of(SLOT_US));
+        let mut by_slot = self.by_slot.lock();
+        if by_slot.first_key_value().is_none_or(|(first, _)| slot < *first) {
             self.has_new_first.notify_one();
         }
-        by_tick.entry(tick).or_default().push(task.clone());
-        tick
+        by_slot.entry(slot).or_default().push(task.clone());
+        slot
     }
 
     pub(crate) async fn run(&self, clock: Clock) -> Infallible {
         loop {
-            let first = self.by_tick.lock().keys().next().copied();
-            match first.map(|tick| (tick, tick.since(clock.now()))) {
+            let first = self.by_slot.lock().keys().next().copied();
+            match first.map(|slot| (slot, slot.since(clock.now()))) {
                 None => self.has_new_first.notified().await,
-                Some((tick, wait)) if wait.is_zero() => self.wake(tick).await,
+                Some((slot, wait)) if wait.is_zero() => self.wake(slot).await,
                 Some((_, wait)) => {
                     let _ = tokio::time::timeout(wait, self.has_new_first.notified()).await;
                 }
@@ -50,8 +53,8 @@ impl Alarms {
         }
     }
 
-    async fn wake(&self, tick: Time) {
-        let mut tasks = self.by_tick.lock().remove(&tick).unwrap_or_default().into_iter();
+    async fn wake(&self, slot: Time) {
+        let mut tasks = self.by_slot.lock().remove(&slot).unwrap_or_default().into_iter();
         while tasks.len() > 0 {
             tasks.by_ref().take(SLICE).for_each(Waker::wake);
             tokio::task::yield_now().await;
@@ -78,7 +81,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn alarms_wake_at_their_next_tick() {
+    async fn alarms_wake_at_their_next_slot() {
         let (clock, alarms, (report, mut woken)) =
             (Clock::new(), Alarms::default(), mpsc::unbounded_channel());
         let task = Waker::from(Arc::new(Reporter(clock, report)));

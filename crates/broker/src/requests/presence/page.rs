@@ -154,7 +154,8 @@ impl BrokerInner {
         if has_answered { PageState::Alive } else { PageState::Silent }
     }
 
-    /// Call this before the table loses the attachment, which may be that of a page.
+    /// Ends the page of this attachment, if it has one. Call it before removing the attachment from
+    /// the table.
     pub(crate) fn end_page(&self, state: &AttachmentState) {
         if let Some(mut page) = state.page() {
             self.release_forgotten(state, &page);
