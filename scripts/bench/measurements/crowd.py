@@ -16,9 +16,10 @@ from nodes import ENVIRONMENT, Failed, Node, run, temporary_nodes, wait_until
 from measurements.growth import PAUSE_MAX_MS
 from measurements.growth_events import probing
 from measurements.pages import web
+from measurements.redis_clients import connect, encode
 from measurements.report import Report, progress
-from measurements.servers import port_of, wait_started
-from measurements.site import connect, expect
+from measurements.servers import wait_started
+from measurements.site import expect
 from measurements.storms import derived_keys
 from measurements.tools import NO_RATE, PATIENCE_S, ROOT, Meter, memory
 
@@ -62,7 +63,9 @@ class Crowd:
     def run(self, command: str) -> tuple[float, int]:
         """Returns the CPU seconds of the pages so far, and the bytes of one."""
         process = self.node.process
-        assert process and process.stdin and process.stdout  # noqa: PT018
+        assert process
+        assert process.stdin
+        assert process.stdout
         process.stdin.write(f"{command}\n".encode())
         answer = process.stdout.readline().decode()
         if not answer.startswith("ok "):
@@ -84,16 +87,14 @@ class Crowd:
         progress(f"  {name}: {seconds:.1f} s, CPU {cpu_s:.1f} s, pause {pause_ms:.0f} ms")
 
     def publish(self, numbers: range) -> None:
-        """Each message has a connection of its own."""
+        """Each message has a Redis connection of its own, whose answer has no time limit."""
         with ExitStack() as stack:
-            backends = [stack.enter_context(connect(port_of(self.node.http))) for _ in numbers]
+            backends = [stack.enter_context(connect(self.node, self.key)) for _ in numbers]
             for backend, number in zip(backends, numbers, strict=True):
-                body = f'{{"pad":"{"x" * 110}","n":{number}}}'
-                head = "POST /v1/topics/all/publish HTTP/1.1\r\nhost: 127.0.0.1\r\n"
-                head += f"authorization: Bearer {self.key}\r\ncontent-length: {len(body)}\r\n"
-                backend.sendall(f"{head}\r\n{body}".encode())
+                backend.settimeout(PATIENCE_S)
+                backend.sendall(encode("PUBLISH", "all", f'{{"pad":"{"x" * 110}","n":{number}}}'))
             for backend in backends:
-                expect(backend, "HTTP/1.1 20")
+                expect(backend, f":{self.pages}\r\n")
         self.run(f"receive {numbers.stop}")
 
     def play(self, idle_s: int) -> Figures:
@@ -134,7 +135,7 @@ def measure(program: Path, report: Report, sizes: list[int], idle: int, rounds: 
     wait, capped by the CPU time that the node used meanwhile. All figures are medians.
 
     The targets are a pause of at most 100 ms, and at most twice the cost of a join, a delivery and
-    a page's memory with the last size. Two million pages need about 8 GB.
+    a page's memory with the last size. Two million pages need about 10 GB.
     """
     if min(*sizes, rounds) <= 0:
         raise Failed("give --sizes and --rounds more than 0")
@@ -151,4 +152,5 @@ def measure(program: Path, report: Report, sizes: list[int], idle: int, rounds: 
         most = (limits | {"longest pause": PAUSE_MAX_MS}).get(name)
         verdict = "" if most is None else "reached" if values[-1] <= most else "MISSED"
         report.has_failed |= verdict == "MISSED"
-        report.row(name, unit, *(f"{it:,.0f}" if it >= 100 else f"{it:.3g}" for it in values), verdict)
+        cells = (f"{it:,.0f}" if it >= 100 else f"{it:.3g}" for it in values)
+        report.row(name, unit, *cells, verdict)

@@ -13,14 +13,18 @@ from pathlib import Path
 from nodes import Failed, Node, cluster
 
 from measurements.report import Report
-from measurements.tools import ROOT, bench_figures, held_presences, wait_count
+from measurements.tools import ROOT, Meter, bench_figures, held_presences, wait_count
 
 PARTS = ("spread", "join", "storm", "memory", "killed", "rolling")
 MILLISECONDS = {"ns": 1e-6, "µs": 1e-3, "ms": 1.0, "s": 1e3}
 
 
 def spread(report: Report, nodes: list[Node], count: int) -> None:
+    meters = {"its own": Meter([nodes[0].pid]), "another": Meter([nodes[2].pid])}
     figures = bench_figures(nodes[:2], f"presence --presences {count}")
+    for role, meter in meters.items():
+        micros = 1e6 * meter.cpu_s() / count
+        report.figure(f"CPU time of a join and its leave, on {role} node", micros, "µs")
     for what, name, unit, most in (
         (f"{count:,} tracked, until another node lists all", "complete_from_first_s", "s", 3),
         ("the same, from the last one", "complete_from_last_s", "s", 1),
