@@ -16,6 +16,8 @@
 //! The answer is `ok`, the CPU seconds of the pages so far, and the bytes that a page holds. After
 //! a failure, the program names it and ends.
 
+#![expect(clippy::disallowed_methods, reason = "the pages time, pace and limit their own load")]
+
 mod crowd;
 mod page;
 
@@ -54,7 +56,7 @@ fn main() -> anyhow::Result<()> {
     std::thread::spawn(move || {
         let ended = run_commands(crowd);
         let _ = ended.as_ref().map_err(|error| writeln!(std::io::stdout(), "{error}"));
-        #[expect(clippy::exit, reason = "a drain of the node would only take time")]
+        // A drain of the node would only take time.
         std::process::exit(ended.is_err().into())
     });
     runtime.block_on(node.run(signals))

@@ -188,7 +188,7 @@ impl Replicator {
         match merged {
             Ok(merged) => {
                 if merged.more {
-                    self.shards.changed[shard].notify_one();
+                    self.shards.has_work.notify_one();
                 }
                 self.answered(&log, kind, relayed);
             }

@@ -71,25 +71,25 @@ impl Replicator {
                         self.expire_partial_transfers();
                     }
                 }
+                () = self.shards.has_work.notified() => {}
                 () = tokio::task::yield_now(), if next_tick == NextTick::AtOnce => {}
             }
         }
     }
 
-    /// Passes a shard's changes to its watchers. Also handles the shard's due work, so a large
-    /// change continues at once.
+    /// Passes a shard's changes to its watchers.
     async fn tick_watches(&self, shard: usize) {
         let mut ticker = Ticker::new(shard, self.config.diff_interval);
         let (mut timer, mut timer_at) = (pin!(tokio::time::sleep(Duration::ZERO)), None);
         loop {
             let now = self.now();
-            let has_worked = self.tick_if_due(shard, self.shards.deadlines(shard).0, now);
-            if has_worked {
-                self.continue_answers();
+            // The rest of a large change follows at once.
+            if self.shards.deadlines(shard).0.is_some_and(|due| due <= now) {
+                self.shards.has_work.notify_one();
             }
             let next = ticker.run(&self.shards, &self.watches, now);
             // A timer would round this up.
-            if has_worked || next.is_some_and(|at| at <= now) {
+            if next.is_some_and(|at| at <= now) {
                 tokio::task::yield_now().await;
                 continue;
             }
@@ -112,15 +112,6 @@ impl Replicator {
         }
     }
 
-    /// Handles a slice of what is due in the shard. Returns whether anything was due.
-    fn tick_if_due(&self, shard: usize, due: Option<Time>, now: Time) -> bool {
-        let is_due = due.is_some_and(|due| due <= now);
-        if is_due {
-            self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
-        }
-        is_due
-    }
-
     /// Handles a slice of what is due in each shard. Other tasks run in between.
     pub(super) async fn tick_shards(&self) -> NextTick {
         let (mut next, mut now) = (NextTick::Later, self.now());
@@ -128,7 +119,8 @@ impl Replicator {
         for shard in 0..SHARDS {
             let (due, linger) = self.shards.deadlines(shard);
             first_linger = first_linger.into_iter().chain(linger).min();
-            if self.tick_if_due(shard, due, now) {
+            if due.is_some_and(|due| due <= now) {
+                self.change(shard, |tracker, diff, now| tracker.tick(now, diff));
                 tokio::task::yield_now().await;
                 (next, now) = (NextTick::AtOnce, self.now());
             } else if due.into_iter().chain(linger).any(|at| at.since(now) <= SOON) {

@@ -49,6 +49,8 @@ pub(super) struct Shards {
     pub(super) of_sessions: SessionShards,
     /// For each shard, notified when a watched topic has changes or a new watcher.
     pub(super) changed: [tokio::sync::Notify; SHARDS],
+    /// Notified when a shard has work that must not wait for the next check.
+    pub(super) has_work: tokio::sync::Notify,
     /// Notified when the first deadline of a shard becomes earlier.
     pub(super) new_deadline: tokio::sync::Notify,
     /// Empty until `ReplicatorHandle::records` is called.
@@ -128,6 +130,7 @@ impl Shards {
             namespaces: Mutex::default(),
             of_sessions: SessionShards::default(),
             changed: Default::default(),
+            has_work: tokio::sync::Notify::new(),
             new_deadline: tokio::sync::Notify::new(),
             records: OnceLock::new(),
             observer: OnceLock::new(),

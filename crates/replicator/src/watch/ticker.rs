@@ -13,8 +13,8 @@ use crate::shard::Shards;
 
 /// Lower limit, so that constant ticks still let other tasks run.
 const INTERVAL_MIN: Duration = Duration::from_millis(1);
-/// Limit for the topics of one run.
-const TOPICS_MAX: usize = 250;
+/// Limit for the topics of one run. Other tasks may wait for one run of each shard.
+const TOPICS_MAX: usize = 16;
 
 #[derive(Debug)]
 pub(crate) struct Ticker {

@@ -72,18 +72,18 @@ mod tests {
 
     use super::*;
 
-    struct Reporter(Clock, mpsc::UnboundedSender<u64>);
+    struct Reporter(Clock, mpsc::Sender<u64>);
 
     impl Wake for Reporter {
         fn wake(self: Arc<Self>) {
-            self.1.send(self.0.now().as_millis()).unwrap();
+            self.1.try_send(self.0.now().as_millis()).unwrap();
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn alarms_wake_at_their_next_slot() {
         let (clock, alarms, (report, mut woken)) =
-            (Clock::new(), Alarms::default(), mpsc::unbounded_channel());
+            (Clock::new(), Alarms::default(), mpsc::channel(2 * SLICE));
         let task = Waker::from(Arc::new(Reporter(clock, report)));
         let check = async {
             alarms.set(Time::from_millis(25_000), &task);
