@@ -3,6 +3,7 @@
 
     scripts/checks/cluster_checks.py WAXWING [CHECK ..]
 
+by-hand     The commands of docs/three-nodes.md succeed, and print what the page shows.
 full-disk   The disk of one of three nodes is full. The node reports it, and the others continue.
             With free space, the node catches up without a restart. Needs root.
 two-groups  Two single nodes join. They become one Raft group if only one of them has data. If
@@ -37,12 +38,14 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from nodes import (
+    ENVIRONMENT,
     NOTHING_CHECKED,
     Failed,
     Node,
     background,
     client_flags,
     create_namespace,
+    free_base,
     is_one_group,
     namespaces,
     run,
@@ -55,6 +58,7 @@ from nodes import (
 )
 
 PATIENCE_S = 60
+BY_HAND = Path(__file__).resolve().parents[2] / "docs/three-nodes.md"
 TOPIC, PAYLOAD = "canary-topic", "canary-message-"
 ISSUER = """
 [[issuer]]
@@ -85,6 +89,48 @@ def reports(node: Node, code: str) -> bool:
 
 def create(node: Node, name: str) -> None:
     wait(f"namespace {name} is created", lambda: create_namespace([node], name))
+
+
+def run_script(script: str, folder: Path, variables: Mapping[str, str]) -> str:
+    """Returns the output of a script whose commands all succeed. Ends what it leaves running."""
+    with tempfile.TemporaryFile("w+") as output:
+        shell = subprocess.Popen(
+            ["bash", "-euo", "pipefail", "-c", script],
+            cwd=folder,
+            env={**ENVIRONMENT, **variables},
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+        )
+        try:
+            with suppress(subprocess.TimeoutExpired):
+                shell.wait(4 * PATIENCE_S)
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+        output.seek(0)
+        printed = output.read()
+    expect(f"all commands succeed:\n{printed}", shell.wait() == 0)
+    return printed
+
+
+def by_hand(program: Path) -> None:
+    base = free_base(40)
+    page = re.sub(r"\b74(\d\d)\b", lambda port: str(base + int(port[1])), BY_HAND.read_text())
+    blocks = re.findall(r"```(\w+)\n(.*?)```", page, re.S)
+    with tempfile.TemporaryDirectory() as tools, tempfile.TemporaryDirectory() as folder:
+        Path(tools, "waxwing").symlink_to(program)
+        variables = {"PATH": f"{tools}:{os.environ['PATH']}", "WAXWING_NODE": f"127.0.0.1:{base}"}
+        script = "".join(text for language, text in blocks if language == "sh")
+        printed = run_script(script, Path(folder), variables)
+    # Each search continues after the previous one. Later columns have versions, times and ids.
+    lines = (line.split() for line in printed.splitlines())
+    shown = "".join(text for language, text in blocks if language == "text")
+    for line in filter(None, shown.splitlines()):
+        words = re.split(r"\s(?:\d+\.\d+\.\d+|[0-9a-f]{16})(?:\s|$)", line)[0].split()
+        is_printed = any(it[: len(words)] == words for it in lines)
+        expect(f"the commands print {line!r}:\n{printed}", is_printed)
 
 
 @contextmanager
@@ -381,6 +427,7 @@ def capture(program: Path) -> None:
 
 
 CHECKS = {
+    "by-hand": by_hand,
     "full-disk": full_disk,
     "two-groups": two_groups,
     "replace": replace,
