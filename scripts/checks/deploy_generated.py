@@ -6,7 +6,7 @@ For systemd, apply.sh installs on three hosts, which are namespaces of this mach
 `systemctl` are stand-ins. Chromium has examples/first-app open, while the nodes restart and both
 secrets are replaced as docs/production.md says. With `host`, one host with a database and the
 backend grows to three hosts, and then to five. For Compose and Kubernetes, only the settings, the
-health checks and the Caddyfile run.
+health checks and the Caddyfile run. For Kubernetes, nodes also freeze behind Caddy.
 
 Caddy uses its local authority for the domain. No trust store receives this authority.
 """
@@ -14,9 +14,11 @@ Caddy uses its local authority for the domain. No trust store receives this auth
 from __future__ import annotations
 
 import itertools
+import json
 import os
 import secrets
 import shutil
+import signal
 import socket
 import ssl
 import subprocess
@@ -102,13 +104,16 @@ def process(command: list[str], **options: Any) -> Iterator[subprocess.Popen[str
             child.kill()
 
 
-def open_events(data: Path, token: str) -> HTTPResponse:
-    """Sends the request of an `EventSource` to Caddy, whose data is in this folder."""
+def get(data: Path, path: str, accept: str = "*/*", seconds: float = 30) -> HTTPResponse:
+    """Sends the request of a page to Caddy, whose data is in this folder."""
     context = ssl.create_default_context(cafile=data / "pki/authorities/local/root.crt")
-    connection = HTTPSConnection(DOMAIN, timeout=30, context=context)
-    headers = {"Origin": APP_URL, "Accept": "text/event-stream"}
-    connection.request("GET", f"/v1/events?topic=room:1&access_token={token}", headers=headers)
+    connection = HTTPSConnection(DOMAIN, timeout=seconds, context=context)
+    connection.request("GET", path, headers={"Origin": APP_URL, "Accept": accept})
     return connection.getresponse()
+
+
+def open_events(data: Path, token: str) -> HTTPResponse:
+    return get(data, f"/v1/events?topic=room:1&access_token={token}", "text/event-stream")
 
 
 def token_of(app: str) -> str:
@@ -176,6 +181,47 @@ def variables(project: Project, file: str) -> dict[str, str]:
     return dict(line.split("=", 1) for line in (project.files / file).read_text().splitlines())
 
 
+@contextmanager
+def frozen(pids: list[int], what: str) -> Iterator[None]:
+    """Stops these processes during the block, in which no request may time out."""
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    except TimeoutError:
+        raise Failed(f"{what} hangs at a frozen node") from None
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def check_frozen_nodes(data: Path, app: str, pids: list[int], events: HTTPResponse) -> None:
+    """Caddy's time limits end requests to frozen nodes, but no long poll and no open stream."""
+    # Caddy has no idle connection yet, so each of these requests begins with a TLS handshake.
+    for pid in pids:
+        with frozen([pid], "a new event stream"), open_events(data, token_of(app)) as stream:
+            if stream.status != 200:
+                raise Failed(f"no other node takes the event stream: {stream.status}")
+
+    def quiet_poll_ends() -> bool:
+        path = f"/socket/longpoll?vsn=2.0.0&token={token_of(app)}"
+        session = json.load(get(data, path))["token"]
+        return bool(json.load(get(data, f"{path}&token={session}"))["status"] == 204)
+
+    # The client changes its node when Caddy uses a thawed one again.
+    wait_until("a long poll without messages is answered", 60, quiet_poll_ends)
+    with frozen(pids, "a request on an open connection"):
+        if (status := get(data, "/healthz", seconds=60).status) != 504:
+            raise Failed(f"frozen nodes answer with {status}")
+
+    def arrives() -> bool:
+        with suppress(WaxwingError):
+            Http(app=app).publish("room:1", "thawed", confirm="cluster")
+        return events.readline() == b"data: thawed\n"
+
+    wait_until("the first event stream continues", 60, arrives)
+
+
 def check_containers(program: Path, folder: Path, platform: str) -> None:
     project = Project(program, folder, platform)
     for tool in ("docker", "kubectl"):
@@ -209,7 +255,9 @@ def check_containers(program: Path, folder: Path, platform: str) -> None:
         lines = list(itertools.takewhile(lambda line: line != b"data: hello\n", events))
         if events.isclosed():
             raise Failed(f"the page receives no message, but {lines}")
-        if platform == "compose":
+        if platform == "kubernetes":
+            check_frozen_nodes(data, app, pids, events)
+        else:
             shell(f"kill -9 {' '.join(map(str, pids))}")
             token = token_of(app)
             with suppress(ConnectionError):
