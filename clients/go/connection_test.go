@@ -2,12 +2,18 @@ package waxwing
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 )
 
 func TestConnectionEventsArriveInOrder(t *testing.T) {
@@ -106,4 +112,41 @@ func TestCallsHave20SecondsByDefault(t *testing.T) {
 	if err := options.complete(); err != nil || options.Timeout != 20*time.Second {
 		t.Fatal(options.Timeout, err)
 	}
+}
+
+func TestRefusalOfAProxyEndsARead(t *testing.T) {
+	c := newCluster(t, 1)
+	for status, code := range map[int]string{403: "forbidden", 401: "unauthenticated"} {
+		status := status
+		refuse := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+		proxy := httptest.NewUnstartedServer(http.HandlerFunc(refuse))
+		proxy.EnableHTTP2 = true
+		proxy.StartTLS()
+		defer proxy.Close()
+		trust := credentials.NewTLS(proxy.Client().Transport.(*http.Transport).TLSClientConfig)
+		conn, err := grpc.Dial(proxy.Listener.Addr().String(), grpc.WithTransportCredentials(trust))
+		c.ok(err)
+		client := c.connect(0)
+		client.mu.Lock()
+		client.session.sender.queryConn = conn
+		client.mu.Unlock()
+		ctx, cancel := context.WithTimeout(c.ctx, 10*time.Second)
+		defer cancel()
+		_, err = client.Who(ctx, "room")
+		c.is(err, &Error{Code: code})
+		c.equal(strings.Contains(err.Error(), "a proxy at"), true)
+	}
+}
+
+func TestVariablesOfCommandsFillIn(t *testing.T) {
+	c := &cluster{T: t}
+	for _, own := range []string{"", "127.0.0.1:2"} {
+		t.Setenv("WAXWING_NODES", own)
+		t.Setenv("WAXWING_NODE", "127.0.0.1:1")
+		var options Options
+		c.ok(options.complete())
+		c.equal(options.Nodes, []string{either(own, "127.0.0.1:1")})
+	}
+	t.Setenv("WAXWING_TLS_CA", filepath.Join(t.TempDir(), "missing"))
+	c.is(new(Options).complete(), os.ErrNotExist)
 }

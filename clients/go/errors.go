@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -96,4 +97,24 @@ func withoutGroups(err error) error {
 func statusError(err error, trailer metadata.MD) error {
 	code := append(trailer.Get("waxwing-code"), ErrNoNode.Code)[0]
 	return &Error{Code: code, Message: either(status.Convert(err).Message(), status.Code(err).String())}
+}
+
+// denials are the codes if a proxy denies access, also with the HTTP status 403 or 401.
+var denials = map[codes.Code]string{
+	codes.PermissionDenied: ErrForbidden.Code,
+	codes.Unauthenticated:  "unauthenticated",
+}
+
+// proxyRefusal returns nil unless a proxy has denied access. The refusal of a node has a code.
+func proxyRefusal(address string, err error, trailer metadata.MD) error {
+	code := denials[status.Code(err)]
+	if code == "" || len(trailer.Get("waxwing-code")) > 0 {
+		return nil
+	}
+	reason := status.Convert(err).Message()
+	return &Error{
+		Code:    code,
+		Message: fmt.Sprintf("a proxy at %s refuses the call: %s", address, reason),
+		Hint:    "let the proxy pass all paths that begin with /waxwing.v1.",
+	}
 }

@@ -169,7 +169,7 @@ func (c *Client) ask(
 // release sends an unsubscribe or an unwatch. A later stream does not need it.
 func (c *Client) release(message *pb.Request) { c.session.newest.ask(message, nil) }
 
-// query calls a method that only reads, until a node answers.
+// query calls a method that only reads, until a node answers or a proxy denies access.
 func (c *Client) query(ctx context.Context, method string, in, out proto.Message) error {
 	if _, err := marshal(in); err != nil {
 		return err
@@ -192,6 +192,9 @@ func (c *Client) query(ctx context.Context, method string, in, out proto.Message
 		})
 		if err == nil {
 			return nil
+		}
+		if refusal := proxyRefusal(s.address, err, trailer); refusal != nil {
+			return refusal
 		}
 		if err = statusError(err, trailer); !isTemporary(err) {
 			return err

@@ -14,14 +14,22 @@ export const CLIENT = 'waxwing-client (Node.js)';
 export const FLUSH = 60_000;
 const LATE_LOOKUP = 'the name lookup has not finished in time';
 const DEADLINE_EXCEEDED = 4;
+/** The codes for the statuses of gRPC and HTTP that deny access. */
+const DENIALS: Record<number, string> = {
+  7: 'forbidden',
+  16: 'unauthenticated',
+  401: 'unauthenticated',
+  403: 'forbidden',
+};
 
 /** The end of a call without a result. */
 export class StatusError extends Error {
-  /** `status` is the number of gRPC, and `code` the node's own. */
+  /** `status` is the number of gRPC, `code` the node's own, and `http` the status of a proxy. */
   constructor(
     message: string,
     readonly status?: number,
     readonly code?: string,
+    readonly http?: number,
   ) {
     super(message);
   }
@@ -174,9 +182,21 @@ const broken = (cause?: Error) => new StatusError(`the connection broke${cause ?
 function errorOf(headers: IncomingHttpHeaders, failure: Error | undefined): Error | undefined {
   const [status, http] = [Number(headers['grpc-status']), Number(headers[':status'] ?? 200)];
   if (status === 0) return undefined;
-  if (Number.isNaN(status)) return http === 200 ? broken(failure) : new StatusError(`the answer has the HTTP status ${http}`);
+  if (Number.isNaN(status)) {
+    if (http === 200) return broken(failure);
+    return new StatusError(`the answer has the HTTP status ${http}`, undefined, undefined, http);
+  }
   const text = unescape(String(headers['grpc-message'] ?? `the answer has the gRPC status ${status}`));
   return new StatusError(text, status, headers['waxwing-code']?.toString());
+}
+
+/** Returns the error for users if a proxy has denied access. The refusal of a node has a code. */
+export function proxyRefusal(address: string, error: unknown): WaxwingError | undefined {
+  if (!(error instanceof StatusError) || error.code) return undefined;
+  const code = DENIALS[error.http ?? error.status ?? 0];
+  if (!code) return undefined;
+  const text = `a proxy at ${address} refuses the call: ${error.message}`;
+  return new WaxwingError(code, text, 'let the proxy pass all paths that begin with /waxwing.v1.');
 }
 
 /** The error of a node as users see it. */

@@ -118,6 +118,46 @@ test('read is repeated after a refused stream', async (t) => {
   assert.deepEqual((await within(10, nodes.repeat('list', {}))).entries, []);
 });
 
+/** Returns calls with a timeout of 10 minutes, for nodes at these ports. */
+function nodesAt(t, ...ports) {
+  const addresses = () => ports.map((port) => `127.0.0.1:${port}`);
+  const session = { addresses, connection() {}, newBackoff: () => ({ pause: turn }) };
+  const nodes = new Nodes({ ...settings, timeout: 600 }, session);
+  t.after(() => ((session.isClosed = true), nodes.close()));
+  return nodes;
+}
+
+const only = (headers) => (stream) => stream.respond(headers, { endStream: true });
+
+for (const [headers, code, message] of [
+  [{ ':status': 403 }, 'forbidden', /a proxy at 127.0.0.1:\d+ refuses .* HTTP status 403/],
+  [{ ':status': 401 }, 'unauthenticated', /a proxy .* HTTP status 401/],
+  [{ 'grpc-status': '7', 'grpc-message': 'denied' }, 'forbidden', /a proxy .* denied/],
+]) {
+  test(`proxy's ${JSON.stringify(headers)} ends a read`, async (t) => {
+    const nodes = nodesAt(t, await serve(t, only(headers)));
+    await assert.rejects(within(10, nodes.repeat('list', {})), { code, message });
+    // Leases and the catch-up of history repeat their calls after this code.
+    await assert.rejects(within(10, nodes.call('list', {}, 60_000)), { code: 'no_node' });
+  });
+}
+
+test("silent address does not hide a proxy's refusal", async (t) => {
+  const silent = createTcpServer((socket) => socket.resume()).listen(0, '127.0.0.1');
+  t.after(() => silent.close());
+  await once(silent, 'listening');
+  const nodes = nodesAt(t, await serve(t, only({ ':status': 403 })), silent.address().port);
+  await assert.rejects(within(30, nodes.repeat('list', {})), { code: 'forbidden' });
+});
+
+test("read waits for another node despite a proxy's refusal", async (t) => {
+  const notReady = only({ 'grpc-status': '14', 'waxwing-code': 'not_ready' });
+  let calls = 0;
+  const node = await serve(t, (it) => ((calls += 1) < 3 ? notReady(it) : answer(it, EMPTY, OK)));
+  const nodes = nodesAt(t, await serve(t, only({ ':status': 403 })), node);
+  assert.deepEqual((await within(10, nodes.repeat('list', {}))).entries, []);
+});
+
 test('data before the headers is kept', async () => {
   const [stream, received] = [new EventEmitter(), []];
   const opened = Object.assign(new Connection('127.0.0.1:1', settings), { opened: { request: () => stream } });

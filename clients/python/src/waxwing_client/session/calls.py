@@ -37,8 +37,22 @@ _FINAL = (
     StatusCode.UNIMPLEMENTED,
 )
 _FINAL_CODES = ("not_held", "control_full", "frame_too_large", "old_members", "too_many_removals")
+#: The codes if a proxy denies access. gRPC gives the HTTP statuses 403 and 401 these names too.
+_DENIALS = {
+    StatusCode.PERMISSION_DENIED: "forbidden",
+    StatusCode.UNAUTHENTICATED: "unauthenticated",
+}
 
 Answer = TypeVar("Answer", bound=Message)
+
+
+class _ProxyRefusal(NoNodeError):
+    """A proxy has denied access, so no node has received the call."""
+
+    @classmethod
+    def of(cls, address: str, error: WaxwingError, code: str) -> _ProxyRefusal:
+        hint = "let the proxy pass all paths that begin with /waxwing.v1."
+        return cls(f"a proxy at {address} refuses the call: {error}", code=code, hint=hint)
 
 
 @dataclass
@@ -62,21 +76,27 @@ class Calls:
         return await self._repeat("Presence/List", request, pb.ListResponse)
 
     async def history(self, request: pb.HistoryRequest) -> pb.HistoryResponse:
-        return await self._repeat("PubSub/History", request, pb.HistoryResponse)
+        # A subscription tries again without a pause.
+        return await self._repeat("PubSub/History", request, pb.HistoryResponse, is_patient=True)
 
     async def remove(self, request: pb.RemoveUserRequest) -> pb.RemoveUserResponse:
         return await self._repeat("Control/RemoveUser", request, pb.RemoveUserResponse)
 
-    async def _repeat(self, method: str, request: Message, answer: type[Answer]) -> Answer:
-        """Call until a node answers, or the client's timeout is over."""
+    async def _repeat(
+        self, method: str, request: Message, answer: type[Answer], *, is_patient: bool = False
+    ) -> Answer:
+        """Call until a node answers, or the client's timeout is over.
+
+        The refusal of a proxy also ends the call, unless it `is_patient`.
+        """
         end, limit = time.monotonic() + self._session.settings.timeout, _ANSWER_MAX
         while True:
             began = time.monotonic()
             try:
                 left = max(0.1, end - began)
                 return (await self.call(method, request, answer, min(limit, left)))[0]
-            except NoNodeError:
-                if time.monotonic() >= end:
+            except NoNodeError as error:
+                if time.monotonic() >= end or (isinstance(error, _ProxyRefusal) and not is_patient):
                     raise
                 if time.monotonic() - began >= limit:  # The line may be slow.
                     limit *= 4
@@ -107,6 +127,8 @@ class Calls:
                 return await self._call_node(address, method, request, answer, *limits)
             except aio.AioRpcError as error:
                 failure = status_error(error)
+                if isinstance(failure, NoNodeError) and (code := _DENIALS.get(error.code())):
+                    raise _ProxyRefusal.of(address, failure, code) from None
                 if error.code() in _FINAL or failure.code in _FINAL_CODES:
                     raise failure from None
             except NoNodeError as error:
