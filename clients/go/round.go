@@ -137,7 +137,8 @@ func (r *round) failure(cause error) error {
 	}
 	err := &Error{Code: code, Message: strings.Join(reasons, "; "), cause: cause}
 	if code == ErrNoNode.Code {
-		err.Hint = "check that a node has its gRPC port there, and that WAXWING_APP is up to date"
+		err.Hint = "the nodes may be down or restarting; if they run, check that these are " +
+			"their gRPC ports, and that WAXWING_APP is up to date"
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -74,4 +75,12 @@ func TestSilentPortNamesTheLateStep(t *testing.T) {
 	for _, reason := range []string{"connection refused", lateSteps[answerStep]} {
 		c.equal(strings.Contains(err.Error(), reason), true)
 	}
+}
+
+func TestStoppedNodeSuggestsARestartFirst(t *testing.T) {
+	c := newCluster(t, 1)
+	c.stop(0, syscall.SIGKILL)
+	_, err := Connect(c.ctx, Options{App: c.app})
+	c.is(err, ErrNoNode)
+	c.equal(strings.Contains(err.Error(), "(the nodes may be down or restarting"), true)
 }

@@ -207,6 +207,14 @@ def test_rate_limit_error_has_retry_after() -> None:
     assert (error.value.code, error.value.retry_after) == ("rate", 2)
 
 
+def test_closed_connection_suggests_a_restart_first() -> None:
+    """The system closes the connections of a node that ends."""
+    with server(b"") as (node, _):
+        for address in (node, node.replace("http:", "https:")):
+            with pytest.raises(NoNodeError, match="before the answer\nthe node may be restarting"):
+                Http(address).who("room:1")
+
+
 def test_wrong_ports_are_explained(cluster: Cluster) -> None:
     for address in (cluster.grpc[0], cluster.redis[0].removeprefix("redis://")):
         with pytest.raises(WaxwingError, match="7402 is for HTTP"):

@@ -18,7 +18,8 @@ _START = "start a cluster with `waxwing dev`, or check the addresses"
 _PORT = "check the port: 7402 is for HTTP by default, 7400 for gRPC and 7403 for Redis clients"
 _USE_TLS = 'this port uses TLS: write https://, and pass ca="ca.pem"'
 _NO_TLS = "this port uses no TLS: write http://, or check the port"
-_SILENT = f"the node may hang, or another program may use the port; {_PORT}"
+_SILENT = f"the node may be starting or hang, or another program may use the port; {_PORT}"
+_ENDED = f"the node may be restarting, so try again; if the error stays, {_PORT}"
 _OTHER_NODE = "try again, or add the addresses of other nodes"
 
 #: What haproxy, Envoy and Traefik answer with the status 503 if they have no node for a request.
@@ -109,13 +110,13 @@ def _diagnose(error: Exception) -> tuple[str, str]:
         return OTHER_AUTHORITY
     if isinstance(error, ssl.SSLCertVerificationError):
         return _certificate(error)
+    if isinstance(error, (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError)):
+        return "the connection ended before the answer", _ENDED
     if isinstance(error, ssl.SSLError):
         if "ALERT" in (error.reason or ""):
             step = "if the nodes require client certificates, pass cert= and cert_key="
             return f"the node refuses the TLS connection ({error.reason})", step
         return "the port uses no TLS", _NO_TLS
-    if isinstance(error, ConnectionResetError):
-        return "the connection ended before the answer", _PORT
     if isinstance(error, BadStatusLine):
         if str(error).startswith(_TLS_ALERT):
             return "the port uses TLS", _USE_TLS

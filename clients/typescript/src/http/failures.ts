@@ -11,8 +11,9 @@ const START = 'start a cluster with `waxwing dev`, or check the addresses';
 const PORT = 'check the port: 7402 is for HTTP by default, 7400 for gRPC and 7403 for Redis clients';
 const SILENT = {
   reason: 'no answer in time',
-  step: `check the address; the node may hang, or another program may use the port; ${PORT}`,
+  step: `the node may be starting or hang, or another program may use the port; ${PORT}`,
 };
+const ENDED = `the node may be restarting, so try again; if the error stays, ${PORT}`;
 const OTHER_NODE = 'try again, or add the addresses of other nodes';
 /** What haproxy, Envoy and Traefik answer with the status 503 if they have no node for a request. */
 const NO_SERVER = /No server is available|no healthy upstream|no available server/;
@@ -126,7 +127,8 @@ function diagnose(error: unknown): Finding {
   const { name, message } = error as Error;
   if (name === 'TimeoutError') return SILENT;
   if (!wasSent(error)) return { reason: `no connection (${code})`, step: START };
-  return { reason: code ? `the connection ended before the answer (${code})` : message, step: PORT };
+  if (code) return { reason: `the connection ended before the answer (${code})`, step: ENDED };
+  return { reason: message, step: PORT };
 }
 
 function isUntrusted(code: string): boolean {

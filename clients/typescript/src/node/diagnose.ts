@@ -17,11 +17,17 @@ const START = 'start a cluster with `waxwing dev`, or check the addresses';
 const PORT = 'check the port: 7400 is for gRPC by default, 7402 for HTTP and 7403 for Redis clients';
 const NAME_SERVERS = 'check the name servers of this host, or raise timeout';
 const NOT_GRPC = { reason: 'this is no gRPC port', step: PORT };
+/** A node that ends closes connections without a byte, as does its container's published port. */
+const ENDED = {
+  reason: 'the connection ended before the answer',
+  step: `the node may be restarting, so try again; if the error stays, ${PORT}`,
+};
 const SILENT = {
   reason: 'no answer in time, although the port accepts connections',
-  step: `the node may hang, or another program may use the port; ${PORT}`,
+  step: `the node may be starting or hang, or another program may use the port; ${PORT}`,
 };
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0'; // how gRPC begins a connection
+const HTTP_REQUEST = 'GET / HTTP/1.0\r\n\r\n';
 const SETTINGS = 4; // the type of the first HTTP/2 frame
 
 /**
@@ -44,7 +50,10 @@ async function findingOf(address: string, error: Error, settings: Settings): Pro
   if (error instanceof LateLookup) return { reason: error.message, step: NAME_SERVERS };
   const cause = error.cause as NodeJS.ErrnoException | undefined;
   const isCertain = cause?.syscall === 'getaddrinfo' || cause?.code === 'ECONNREFUSED';
-  return isCertain ? ofError(cause) : diagnose(address, settings.tls?.());
+  if (isCertain) return ofError(cause);
+  const finding = await diagnose(address, settings.tls?.(), PREFACE);
+  // An HTTP port also closes the connection after the preface, but it answers a request.
+  return finding === ENDED ? diagnose(address, settings.tls?.(), HTTP_REQUEST) : finding;
 }
 
 function ofNode(error: WaxwingError): Finding {
@@ -53,7 +62,7 @@ function ofNode(error: WaxwingError): Finding {
   return { reason: error.message, step };
 }
 
-function diagnose(address: string, tls: Tls | undefined): Promise<Finding> {
+function diagnose(address: string, tls: Tls | undefined, request: string): Promise<Finding> {
   const host = hostOf(address) ?? '';
   const port = Number(address.split(':').at(-1));
   return new Promise((resolve) => {
@@ -75,12 +84,12 @@ function diagnose(address: string, tls: Tls | undefined): Promise<Finding> {
     socket.once('connect', () => {
       isOpen = true;
     });
-    socket.once(tls ? 'secureConnect' : 'connect', () => socket.write(PREFACE, 'latin1'));
+    socket.once(tls ? 'secureConnect' : 'connect', () => socket.write(request, 'latin1'));
     socket.once('data', (data: Buffer) => end(ofAnswer(data)));
     socket.once('error', (error: NodeJS.ErrnoException) =>
       end(tls?.servername && isOtherAuthority(error.code ?? '') ? OTHER_AUTHORITY : ofError(error)),
     );
-    socket.once('close', () => end(NOT_GRPC));
+    socket.once('close', () => end(ENDED));
     socket.setTimeout(1000, () => end(isOpen ? SILENT : { reason: 'no TCP connection in time', step: START }));
   });
 }
@@ -99,7 +108,8 @@ function ofError({ code = '', message }: NodeJS.ErrnoException): Finding {
     ECONNREFUSED: { reason: 'connection refused', step: START },
     ENOTFOUND: { reason: 'unknown host name', step: START },
     EAI_AGAIN: { reason: 'the name server does not answer', step: NAME_SERVERS },
-    ECONNRESET: NOT_GRPC,
+    ECONNRESET: ENDED,
+    EPIPE: ENDED,
     ERR_SSL_WRONG_VERSION_NUMBER: {
       reason: 'the port uses no TLS',
       step: 'leave out tls and ca, or check the port',

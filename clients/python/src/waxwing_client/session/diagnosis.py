@@ -26,7 +26,12 @@ _AGAIN = "try again, or add the addresses of other nodes"
 _NAME_SERVERS = "check the name servers of this host, or raise timeout"
 _PORT = "use the gRPC port, which is 7400 by default"
 #: For a port that accepts connections and does not answer.
-_SILENT = f"the node may hang, or another program may use the port; {_PORT}"
+_SILENT = f"the node may be starting or hang, or another program may use the port; {_PORT}"
+#: A node that ends closes connections without a byte, and so does its container's published port.
+_ENDED = (
+    "the connection ended before the answer",
+    f"the node may be restarting, so try again; if the error stays, {_PORT}",
+)
 
 
 async def explain(failures: Mapping[str, WaxwingError], settings: Settings) -> WaxwingError:
@@ -103,6 +108,8 @@ async def _first_bytes(ip: str, port: int, request: bytes) -> bytes:
 
 def _unless_http2(answer: bytes) -> tuple[str, str] | None:
     """HTTP/2 begins with a short frame of the type SETTINGS."""
+    if not answer:
+        return _ENDED
     is_http2 = answer[:1] == b"\0" and answer[3:4] == b"\4"
     return None if is_http2 else ("this port does not speak gRPC", _PORT)
 
@@ -142,10 +149,10 @@ async def _probe_tls(host: str, ip: str, port: int, tls: Tls) -> tuple[str, str]
         if tls.is_pinned and OtherAuthorityError.explains(error):
             return OTHER_AUTHORITY
         return f"its certificate is refused: {error.verify_message}", "check ca= and the address"
+    except (ConnectionResetError, BrokenPipeError, ssl.SSLEOFError):
+        return _ENDED
     except ssl.SSLError as error:
         if "CERTIFICATE" in (error.reason or ""):
             return "the node requires a client certificate", "pass cert= and cert_key="
-        return "the node does not speak TLS", "leave out tls= and ca=, or check the port"
-    except ConnectionResetError:
         return "the node does not speak TLS", "leave out tls= and ca=, or check the port"
     return _unless_http2(answer)
