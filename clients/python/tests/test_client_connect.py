@@ -9,6 +9,7 @@ import ssl
 import time
 import weakref
 from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +48,15 @@ async def test_dead_and_silent_addresses_are_explained(silent: str) -> None:
     assert error.startswith("no Waxwing node answers:")
     assert "waxwing dev" in error
     assert "another program may use the port" in error
+
+
+@pytest.mark.parametrize("tls", [False, True])
+@scenario
+async def test_closed_connection_suggests_a_restart_first(tls: bool) -> None:
+    """A container's published port closes connections while its node restarts."""
+    async with await asyncio.start_server(lambda _, it: it.close(), "127.0.0.1", 0) as port:
+        error = await refusal(f"127.0.0.1:{port.sockets[0].getsockname()[1]}", tls=tls)
+    assert "before the answer\nThe node may be restarting" in str(error)
 
 
 @scenario
@@ -134,14 +144,42 @@ async def test_key_decides_what_the_client_may_do(secured: Secured) -> None:
             assert "create the key or token with --" in str(raised.value)
 
 
+@pytest.mark.parametrize(("status", "code"), [(b"403", "forbidden"), (b"401", "unauthenticated")])
+@scenario
+async def test_refusal_of_a_proxy_ends_a_read(
+    status: bytes, code: str, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def refuse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Answer each request of HTTP/2 with only the status."""
+        with closing(writer), suppress(asyncio.IncompleteReadError, ConnectionError):
+            await reader.readexactly(24)
+            writer.write(b"\0\0\0\4\0\0\0\0\0" + b"\0\0\0\4\1\0\0\0\0")  # SETTINGS, and ACK
+            while head := await reader.readexactly(9):
+                await reader.readexactly(int.from_bytes(head[:3], "big"))
+                if head[3] == 1:  # HEADERS
+                    writer.write(b"\0\0\5\1\5" + head[5:] + b"\x08\3" + status)
+
+    async with (
+        await asyncio.start_server(refuse, "127.0.0.1", 0) as proxy,
+        connect(cluster.grpc[0], timeout=600) as client,
+    ):
+        address = f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
+        monkeypatch.setattr(client._calls, "_addresses", lambda: [address])
+        for call in (client.who, client.remove):
+            with pytest.raises(NoNodeError, match=f"a proxy at .*{status.decode()}") as raised:
+                await within(10, call("ann"))
+            assert raised.value.code == code
+
+
+@pytest.mark.parametrize(("nodes", "ca"), [("NODES", "CA"), ("NODE", "TLS_CA")])
 @scenario
 async def test_environment_replaces_arguments(
-    secured: Secured, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    nodes: str, ca: str, secured: Secured, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     key_file = tmp_path / "app.key"
     key_file.write_text(f"{secured.key}\n")
-    monkeypatch.setenv("WAXWING_NODES", f"127.0.0.1:{free_port()}, {secured.grpc}")
-    monkeypatch.setenv("WAXWING_CA", str(secured.ca))
+    monkeypatch.setenv(f"WAXWING_{nodes}", f"127.0.0.1:{free_port()}, {secured.grpc}")
+    monkeypatch.setenv(f"WAXWING_{ca}", str(secured.ca))
     monkeypatch.setenv("WAXWING_KEY_FILE", str(key_file))
     async with connect() as client:
         await client.publish(new_topic(), "x")

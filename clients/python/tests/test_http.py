@@ -5,9 +5,10 @@ from __future__ import annotations
 import threading
 import time
 import uuid
+from pathlib import Path
 
 import pytest
-from conftest import Secured, free_port, wait_for
+from conftest import Secured, free_port, wait_for, waxwing
 
 from waxwing_client.errors import WaxwingError
 from waxwing_client.http import Http
@@ -165,6 +166,23 @@ def test_tls_and_keys(secured: Secured, monkeypatch: pytest.MonkeyPatch) -> None
     monkeypatch.setenv("WAXWING_KEY_FILE", str(key_file))
     with Http() as client:
         assert client.publish("other", "hello").id
+
+
+def test_authority_of_commands_is_trusted_too(
+    secured: Secured, cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waxwing("certs", "ca", "--dir", tmp_path)
+    other = tmp_path / "ca.pem"
+    monkeypatch.setenv("WAXWING_TLS_CA", str(secured.ca))
+    assert Http(secured.http, key=secured.key).count("room:ca") == 0
+    with pytest.raises(WaxwingError, match="not trusted"):
+        Http(secured.http, key=secured.key, ca=other).count("room:ca")
+    # The system's authorities stay, and a bad file does no harm.
+    monkeypatch.setenv("SSL_CERT_FILE", str(secured.ca))
+    for file in (other, tmp_path / "missing", tmp_path / "ca.key"):
+        monkeypatch.setenv("WAXWING_TLS_CA", str(file))
+        assert Http(secured.http, key=secured.key).count("room:ca") == 0
+    assert Http(cluster.http[0].removeprefix("http://")).count("room:ca") == 0
 
 
 def test_refusal_has_code_and_hint_of_node(http: Http) -> None:

@@ -6,6 +6,7 @@ import os
 import re
 import ssl
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, SupportsFloat
 
@@ -145,9 +146,16 @@ class _PinnedContext(ssl.SSLContext):
 
 
 def tls_context(
-    ca: File | None, cert: File | None, cert_key: File | None, pinned: str = ""
+    ca: File | None,
+    cert: File | None,
+    cert_key: File | None,
+    pinned: str = "",
+    more_ca: File | None = None,
 ) -> ssl.SSLContext:
-    """Return the context for TLS. It trusts only `pinned`, or else `ca`, or else the system."""
+    """Return the context for TLS. It trusts only `pinned`, or else `ca`, or else the system.
+
+    It also trusts `more_ca`, if that file is usable.
+    """
     for name, file in (("ca", ca), ("cert", cert), ("cert_key", cert_key)):
         read_file(name, file)
     try:
@@ -159,6 +167,9 @@ def tls_context(
     except ssl.SSLError:
         reason = f"{os.fspath(ca or '')} contains no certificate in PEM format"
         raise SettingError("ca", reason) from None
+    if more_ca:
+        with suppress(OSError):
+            context.load_verify_locations(more_ca)
     if cert:
         try:
             context.load_cert_chain(cert, cert_key)

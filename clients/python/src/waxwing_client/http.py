@@ -119,7 +119,9 @@ class Http:
             unchecked = [(it.host, it.port) for it in addresses if not (pinned and it.secure)]
             found.check_plain(unchecked, found.http)
         is_secure = any(address.secure for address in addresses)
-        context = partial(tls_context, pinned=pinned)
+        # The variable of the command line may be set for other nodes, so it replaces no authority.
+        more_ca = None if ca or found else os.environ.get("WAXWING_TLS_CA")
+        context = partial(tls_context, pinned=pinned, more_ca=more_ca)
         tls = FromFiles(context, ca, cert, cert_key) if is_secure else None
         headers = {"User-Agent": "waxwing-client (Python)"}
         key = key or (found.key if found else "")

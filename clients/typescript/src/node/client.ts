@@ -16,7 +16,14 @@ import { groupByKey } from './roster.js';
 import { Router } from './router.js';
 import { Service, type Responder } from './service.js';
 import { Session } from './session.js';
-import { readSettings, TIMEOUT_MAX, type ConnectOptions, type Settings } from './settings.js';
+import {
+  readCommandSettings,
+  readSettings,
+  TIMEOUT_MAX,
+  warnOfOtherNodes,
+  type ConnectOptions,
+  type Settings,
+} from './settings.js';
 import { Streams } from './streams.js';
 import { Subscriber } from './subscriber.js';
 import { Subscription } from './subscription.js';
@@ -127,7 +134,20 @@ export class Client {
 
   /** @internal */
   static async connect(addresses: readonly string[], options: ConnectOptions): Promise<Client> {
-    const client = new Client(readSettings(addresses, options));
+    const settings = readSettings(addresses, options);
+    try {
+      const client = await Client.open(settings);
+      if (settings.hasDefaultNode) warnOfOtherNodes(settings);
+      return client;
+    } catch (error) {
+      const ofCommands = settings.hasDefaultNode && readCommandSettings(options);
+      if (!ofCommands) throw error;
+      return Client.open(ofCommands);
+    }
+  }
+
+  private static async open(settings: Settings): Promise<Client> {
+    const client = new Client(settings);
     await client.session.connect();
     return client;
   }

@@ -46,6 +46,8 @@ export interface Tls {
 /** The options of a client, with their defaults. */
 export interface Settings {
   addresses: string[];
+  /** No argument, variable or app names a node. */
+  hasDefaultNode: boolean;
   /** These two functions read their files again. */
   tls?: () => Tls;
   headers: () => Record<string, string>;
@@ -58,6 +60,7 @@ export interface Settings {
 
 /** Timers can't wait more seconds. */
 export const TIMEOUT_MAX = 2_000_000;
+const DEFAULT_NODE = '127.0.0.1:7400';
 const CERTIFICATES = /-----BEGIN (TRUSTED )?CERTIFICATE.*?(END \1CERTIFICATE-----|$)/gs;
 
 export function readSettings(addresses: readonly string[], options: ConnectOptions): Settings {
@@ -91,7 +94,8 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
   const tls = isSecure ? fromFiles([roots, options.cert, options.certKey], readTls, warn) : undefined;
   const namespace = checkTenant(options.namespace?.trim() || undefined);
   return {
-    addresses: given.length > 0 ? given : (app?.grpc ?? ['127.0.0.1:7400']),
+    addresses: given.length > 0 ? given : (app?.grpc ?? [DEFAULT_NODE]),
+    hasDefaultNode: given.length === 0 && !app,
     tls,
     headers: () => accessHeaders(currentKey() || app?.key, namespace),
     namespace,
@@ -100,6 +104,26 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
     timeout: Math.min(options.timeout ?? 20, TIMEOUT_MAX),
     warn,
   };
+}
+
+/**
+ * Returns the settings with the variables of the command line, if it has any. They only replace a
+ * default node that does not accept the client, because they may be set for another cluster.
+ */
+export function readCommandSettings(options: ConnectOptions): Settings | undefined {
+  const { WAXWING_NODE, WAXWING_CA, WAXWING_TLS_CA } = process.env;
+  const ca = WAXWING_CA || options.ca !== undefined ? undefined : WAXWING_TLS_CA;
+  if (!WAXWING_NODE && !ca) return undefined;
+  const addresses = WAXWING_NODE ? WAXWING_NODE.split(',') : [];
+  return readSettings(addresses, ca ? { ...options, ca } : options);
+}
+
+/** Warns if commands use other nodes than the default one, which has accepted the client. */
+export function warnOfOtherNodes({ warn }: Settings): void {
+  const nodes = process.env['WAXWING_NODE'];
+  const isDefault = (node: string) => /^(127\.0\.0\.1|localhost)(:7400)?$/.test(node.trim());
+  if (!nodes || nodes.split(',').some(isDefault)) return;
+  warn(`the client uses ${DEFAULT_NODE}, and not WAXWING_NODE; set WAXWING_NODES for other nodes`);
 }
 
 function check(tls: Tls): void {

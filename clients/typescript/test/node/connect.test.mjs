@@ -4,10 +4,10 @@ import dns from 'node:dns/promises';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { createServer } from 'node:net';
+import net, { createServer } from 'node:net';
 import { after, before, test } from 'node:test';
-import { connect } from 'waxwing-client';
-import { startCluster, unusedAddress, within } from '../nodes.mjs';
+import { connect, http } from 'waxwing-client';
+import { startCluster, unusedAddress, VECTORS, within } from '../nodes.mjs';
 
 let [plain, secure, strict] = [];
 before(async () => {
@@ -45,12 +45,12 @@ test('error names each address, the reason and the next step', async (t) => {
   t.after(silent.stop);
   const {
     grpc: [grpc],
-    http: [http],
+    http: [url],
     nodes: [{ redis }],
   } = plain;
   const [tls] = secure.grpc;
   const { ca, keyFile } = secure;
-  const web = http.replace('http://', '');
+  const web = url.replace('http://', '');
   for (const [args, code, reason, step] of [
     [[unused], 'no_node', 'connection refused', 'start a cluster with `waxwing dev`'],
     [[unused, web], 'no_node', 'this is no gRPC port', '7400 is for gRPC'],
@@ -78,6 +78,22 @@ test('error names each address, the reason and the next step', async (t) => {
       assert.ok(error.message.includes(text), `expected ${text}:\n${error.message}`);
     }
     assert.equal(error.code, code, error.message);
+  }
+});
+
+test('closed connection suggests a restart first', async (t) => {
+  // A container's published port closes connections while its node restarts.
+  for (const close of ['end', 'resetAndDestroy']) {
+    const server = createServer((it) => it.on('error', () => {}).once('data', () => it[close]()));
+    server.listen(0, '127.0.0.1');
+    t.after(() => server.close());
+    await once(server, 'listening');
+    const address = `127.0.0.1:${server.address().port}`;
+    const ofHttp = await http(`http://${address}`).who('room').catch((error) => error);
+    const ofGrpc = [await failure(address), await failure(address, { tls: true })];
+    for (const { message } of [...ofGrpc, ofHttp]) {
+      assert.match(message, /before the answer.*\nthe node may be restarting/);
+    }
   }
 });
 
@@ -141,6 +157,46 @@ test('settings come from the environment', async () => {
       Object.keys(used).forEach((name) => delete process.env[name]);
     }
   }
+});
+
+/** Sets variables, and leads connections to the default node to `local`, until the test ends. */
+function surround(t, variables, local) {
+  const [port, open] = [Number(local.split(':')[1]), net.connect];
+  const mock = t.mock.method(net, 'connect', (to) => open(to.port === 7400 ? { ...to, port } : to));
+  syncBuiltinESMExports();
+  Object.assign(process.env, variables);
+  t.after(() => {
+    Object.keys(variables).forEach((name) => delete process.env[name]);
+    mock.mock.restore();
+    syncBuiltinESMExports();
+  });
+}
+
+const ofCommands = () => ({ WAXWING_NODE: secure.grpc.join(), WAXWING_TLS_CA: secure.ca });
+
+test('variables of commands replace an absent default node', async (t) => {
+  surround(t, ofCommands(), await unusedAddress());
+  const client = await connect({ keyFile: secure.keyFile });
+  await assert.doesNotReject(client.publish('connect:commands', 'x').finally(() => client.close()));
+});
+
+test('default node stays despite variables of commands', async (t) => {
+  surround(t, ofCommands(), plain.grpc[0]);
+  const warnings = [];
+  await (await connect({ onWarning: (text) => warnings.push(text) })).close();
+  assert.match(warnings.join(), /not WAXWING_NODE.*set WAXWING_NODES/);
+});
+
+test('named nodes ignore variables of commands', async (t) => {
+  const unused = await unusedAddress();
+  surround(t, { ...ofCommands(), WAXWING_NODES: '' }, unused);
+  const { keyFile } = secure;
+  await (await connect(plain.grpc[0])).close();
+  assert.match((await failure(unused, { keyFile })).message, /connection refused/);
+  const app = VECTORS.value.replace(/grpc=[^,]*/, `grpc=${unused}`);
+  assert.match((await failure({ app, keyFile })).message, /connection refused/);
+  process.env.WAXWING_NODES = unused;
+  assert.match((await failure({ keyFile })).message, /connection refused/);
 });
 
 test("gRPC's file of roots replaces a missing authority", async (t) => {
