@@ -4,8 +4,8 @@
 #
 # - gRPC and HTTP: the examples in Rust, a reflection client, curl
 # - Redis port: redis-py, ioredis, node-redis, hiredis, phpredis, Predis, redis-rs, redis-cli,
-#   redis-benchmark, Socket.IO's adapter, channels_redis, Action Cable, and a comparison with
-#   redis-server
+#   redis-benchmark, Socket.IO's adapter, channels_redis, Action Cable, and comparisons with
+#   redis-server and its Sentinel
 #
 # Clients that are not installed are reported as not run. The last line is the summary. The script
 # ends with exit code 0 if no client has failed.
@@ -275,11 +275,19 @@ if command -v php >/dev/null && php -r 'require "Predis/autoload.php";' >/dev/nu
 else
     skip predis "install php-cli and php-nrk-predis"
 fi
+can_compare_sentinels() {
+    command -v redis-server && php -r 'require "Predis/autoload.php";' && ruby -r redis -e '' &&
+        unshare --map-root-user --net --mount ip link set lo up
+} >/dev/null 2>&1
 if [ -d scripts/checks/node_modules ]; then
     run ioredis node scripts/checks/clients/ioredis.js --smoke "$redis_b" "$redis_c"
     run ioredis-5 node scripts/checks/clients/ioredis.js --smoke "$redis_c" "$redis_a" ioredis5
     run node-redis node scripts/checks/clients/node_redis.js --smoke "$redis_c" "$redis_a"
-    run sentinel "$python" scripts/checks/clients/sentinel.py "$WAXWING_BIN"
+    if can_compare_sentinels; then
+        LIMIT_S=400 run sentinel "$python" scripts/checks/clients/sentinel.py "$WAXWING_BIN"
+    else
+        skip sentinel "install redis-server, iproute2, php-nrk-predis and ruby-redis, and allow user namespaces"
+    fi
     # This test kills a node. Later tests must not need all three nodes.
     run socket.io node scripts/checks/clients/socketio.js --smoke "$redis_a" "$redis_b" "$redis_c"
 else
