@@ -8,6 +8,7 @@ mod app;
 mod attach;
 pub mod bench;
 mod certs;
+mod client_variables;
 mod complete;
 pub mod connect;
 mod control;
@@ -233,9 +234,27 @@ fn parse_and_complete(args: impl IntoIterator<Item = OsString>) -> Result<Cli, c
                 return Err(command.error(ErrorKind::ArgumentConflict, what));
             }
         }
-        _ => cli.globals.complete(matches.value_source("node") != Some(ValueSource::DefaultValue)),
+        _ => {
+            let has_nodes = matches.value_source("node") != Some(ValueSource::DefaultValue);
+            cli.globals.complete(has_nodes, cli.command.is_for_one_node());
+        }
     }
     Ok(cli)
+}
+
+impl Command {
+    /// Whether the command must not go to another node while its own is down.
+    const fn is_for_one_node(&self) -> bool {
+        matches!(
+            self,
+            Self::Join(_)
+                | Self::Drain(_)
+                | Self::Leave(_)
+                | Self::Health(_)
+                | Self::Wait(_)
+                | Self::LogLevel(_)
+        )
+    }
 }
 
 /// Runs the command and returns its exit code. If this function were `async`, `main.rs` would
@@ -248,6 +267,7 @@ pub fn run(cli: Cli) -> ExitCode {
     waxwing_memory::return_free_memory(&runtime);
     // Without the box, each of the ways in which Tokio can poll it gets a copy of all commands.
     let code = runtime.block_on(run_command(cli).boxed_local());
+    waxwing_runtime::files::finish();
     // A blocked read of stdin must not keep the program running.
     runtime.shutdown_background();
     code

@@ -64,7 +64,10 @@ fn crates() -> Vec<PathBuf> {
     let is_tool = |path: &PathBuf| {
         ["crowd", "hot-paths", "test-features"].iter().any(|it| path.ends_with(it))
     };
-    entries(&Path::new(ROOT).join("crates")).filter(|path| !is_tool(path)).collect()
+    entries(&Path::new(ROOT).join("crates"))
+        .filter(|path| !is_tool(path))
+        .filter(|it| it.is_dir())
+        .collect()
 }
 
 /// The source files of the program and its crates, without those of tests and fuzz checks.
@@ -182,5 +185,33 @@ fn every_file_starts_with_description() {
     for path in sources() {
         let text = fs::read_to_string(&path).expect("the source file is readable");
         assert!(text.starts_with("//!"), "start {} with a //! comment", path.display());
+    }
+}
+
+#[test]
+fn log_fields_avoid_the_keys_of_json_lines() {
+    let mut events = 0;
+    for path in sources() {
+        let code = code(&path);
+        let macros = ["error", "warn", "info", "debug"].map(|level| format!("log::{level}!("));
+        for event in macros.iter().flat_map(|name| code.split(name).skip(1)) {
+            let fields = event.split('"').next().unwrap_or_default().split(',');
+            for name in fields.filter_map(|field| field.split('=').next()) {
+                let name = name.trim().trim_start_matches(['%', '?']);
+                let is_reserved = ["timestamp", "level", "target", "message"].contains(&name);
+                assert!(!is_reserved, "rename the field `{name}` in {}", path.display());
+            }
+            events += 1;
+        }
+    }
+    assert!(events > 100, "only {events} events");
+}
+
+#[test]
+fn crates_keep_the_clippy_rules_of_workspace() {
+    let read = |path| fs::read_to_string(Path::new(ROOT).join(path)).expect("it exists");
+    let of_crates = read("crates/clippy.toml");
+    for line in read("clippy.toml").lines() {
+        assert!(of_crates.contains(line), "add to crates/clippy.toml: {line}");
     }
 }

@@ -66,7 +66,7 @@ async fn lists_all(cluster: &Cluster, node: usize, names: &BTreeSet<String>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_quorum_rejects_changes_but_not_messages() {
-    let (options, _dir) = three_nodes(Order::Reversed, true);
+    let (options, dir) = three_nodes(Order::Reversed, true);
     let cluster = Cluster::start(3, options).await;
     let (_, leader) = one_group(&cluster, &[0, 1, 2]).await;
     create(&cluster, 0, "before").await;
@@ -94,6 +94,19 @@ async fn lost_quorum_rejects_changes_but_not_messages() {
         namespaces(&cluster, remaining).await.contains("before"),
         "local state can't be read without a quorum"
     );
+    let backup = format!("control backup -q {}/backup", dir.path().display());
+    let reads =
+        ["namespace list", "namespace show before", "key list", "lease list", "control audit"];
+    let is_outdated = async || match cluster.status(remaining).await.0["control"]["fresh"].as_bool()
+    {
+        Some(false) => Ok(()),
+        fresh => Err(format!("{fresh:?}")),
+    };
+    cluster.eventually("the copy is outdated", TIMEOUT, is_outdated).await;
+    for read in reads.into_iter().chain([&*backup]) {
+        let ran = cluster.cli(remaining, &Vec::from_iter(read.split(' '))).await.expect_code(0);
+        assert!(ran.stderr.contains("warning: this"), "{read}: {ran:?}");
+    }
 
     for node in &others {
         cluster.restart(*node);
@@ -102,6 +115,11 @@ async fn lost_quorum_rejects_changes_but_not_messages() {
     create(&cluster, remaining, "after").await;
     let all = ["before", "after"].map(str::to_owned).into();
     join_all((0..3).map(|node| lists_all(&cluster, node, &all))).await;
+    let has_no_warning = async || {
+        let ran = cluster.cli(remaining, &["key", "list"]).await;
+        if ran.stderr.contains("warning") { Err(ran.stderr) } else { Ok(()) }
+    };
+    cluster.eventually("the copy is fresh again", TIMEOUT, has_no_warning).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

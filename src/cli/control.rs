@@ -25,6 +25,8 @@ use client::{Control, control_error};
 const BACKUP_LEN_MAX: u64 = 96 << 20;
 /// Bytes of a backup in one message.
 const PART_LEN: usize = 64 << 10;
+/// Minimum timeout for a backup. The node may have to get it from another one.
+const BACKUP_TIMEOUT_MIN: Duration = Duration::from_secs(30);
 /// Minimum timeout for creating a group. The node first waits until the membership is stable, and
 /// then for a leader.
 const BOOTSTRAP_TIMEOUT_MIN: Duration = Duration::from_secs(20);
@@ -52,7 +54,7 @@ enum ControlCommand {
                       Examples:\n  waxwing control init\n  waxwing control init --from-copy --node 10.0.0.5:7400"
     )]
     Init(InitArgs),
-    /// Save namespaces, keys and leases to a file, as one node has them.
+    /// Save namespaces, keys and leases to a file.
     #[command(
         after_help = "Keep the file private, because it has the hashes of keys. `-` is stdout.\n\nExample:\n  waxwing control backup control-$(date +%F).backup"
     )]
@@ -113,7 +115,7 @@ async fn status(control: &Control) -> anyhow::Result<v1::ControlStatusResponse> 
 fn to_json(group: &v1::ControlStatusResponse) -> Object {
     let member = |it: &v1::ControlMember| object!(it: node, role, state, durable, raft_id);
     let members: Vec<_> = group.members.iter().map(member).collect();
-    object!(group: group, leader, term, quorum, applied, written, problem, members = members)
+    object!(group: group, leader, term, quorum, applied, written, fresh, problem, members = members)
 }
 
 fn draw(row: &v1::ControlStatusResponse) -> String {
@@ -153,6 +155,7 @@ async fn audit(limit: u32, globals: &Globals) -> anyhow::Result<()> {
     let control = Control::connect(globals).await?;
     let request = v1::ListAuditRequest { limit };
     let audit = control.call("list the audit log", control.client().list_audit(request)).await?;
+    warn_if_outdated(audit.fresh, globals);
     let at = |row: &v1::AuditLine| time(row.at).unwrap_or_default();
     if globals.wants_json() {
         let rows = audit.lines.iter().map(|row| object!(row: number, at = at(row), by, what));
@@ -184,6 +187,15 @@ async fn init(args: &InitArgs, globals: &Globals) -> anyhow::Result<()> {
     }
     print_notice(globals, &format!("created the group {group}; see: waxwing control status"));
     Ok(())
+}
+
+/// Warns if a node reports that it has read an outdated copy of the state.
+pub(super) fn warn_if_outdated(fresh: Option<bool>, globals: &Globals) {
+    if fresh == Some(false) {
+        let text = "warning: this may be outdated, because no Raft leader has confirmed the state of this node; \
+                    use another node, or see: waxwing control status";
+        print_notice(&Globals { quiet: false, ..globals.clone() }, text);
+    }
 }
 
 /// Warns after a change if no node stores it on disk.
@@ -232,7 +244,8 @@ async fn backup(path: &Path, globals: &Globals) -> anyhow::Result<()> {
     if !is_stdout && path.exists() {
         anyhow::bail!("{} already exists; choose another file", path.display());
     }
-    let content = receive_backup(&Control::connect(globals).await?).await?;
+    let control = Control::connect(globals).await?.with_min_timeout(BACKUP_TIMEOUT_MIN);
+    let (content, fresh) = receive_backup(&control).await?;
     let len = content.len() as u64;
     if is_stdout {
         let mut stdout = io::stdout().lock();
@@ -241,24 +254,35 @@ async fn backup(path: &Path, globals: &Globals) -> anyhow::Result<()> {
     } else {
         write_new(path, &content).with_context(|| format!("write {}", path.display()))?;
     }
+    if fresh == Some(false) {
+        let text = "warning: this backup may lack changes, such as revoked keys. The node reaches no fresh copy of the Raft \
+                    state; repeat it on another node, or see: waxwing control status";
+        // A scheduled backup is often quiet.
+        print_notice(&Globals { quiet: false, ..globals.clone() }, text);
+    }
     if globals.wants_json() && !is_stdout {
-        return json(&serde_json::json!({ "file": path.display().to_string(), "bytes": len }));
+        let file = path.display().to_string();
+        return json(&serde_json::json!({ "file": file, "bytes": len, "fresh": fresh }));
     }
     print_notice(globals, &format!("saved {}, {} bytes", path.display(), thousands(len)));
     Ok(())
 }
 
-async fn receive_backup(control: &Control) -> anyhow::Result<Vec<u8>> {
+/// Also returns whether the backup is fresh, if the node reports that.
+async fn receive_backup(control: &Control) -> anyhow::Result<(Vec<u8>, Option<bool>)> {
     let (what, request) = ("save the state of the group", v1::BackupControlRequest {});
     let mut parts = control.call(what, control.client().backup_control(request)).await?;
-    let mut content = Vec::new();
+    let (mut content, mut fresh) = (Vec::new(), None);
     loop {
         let Ok(part) = tokio::time::timeout(control.timeout, parts.message()).await else {
             anyhow::bail!(timed_out(control.timeout));
         };
         match part.map_err(control_error)? {
-            Some(part) => content.extend_from_slice(&part.data),
-            None => return Ok(content),
+            Some(part) => {
+                content.extend_from_slice(&part.data);
+                fresh = part.fresh;
+            }
+            None => return Ok((content, fresh)),
         }
     }
 }
@@ -302,7 +326,7 @@ async fn restore(path: &Path, globals: &Globals) -> anyhow::Result<()> {
     let mut rest = bytes::Bytes::from(bytes);
     let parts = tokio_stream::iter(std::iter::from_fn(move || {
         let len = rest.len().min(PART_LEN);
-        (len > 0).then(|| v1::BackupPart { data: rest.split_to(len) })
+        (len > 0).then(|| v1::BackupPart { data: rest.split_to(len), fresh: None })
     }));
     let row = control.call("restore a backup", control.client().restore_control(parts)).await?;
     if globals.wants_json() {
@@ -356,6 +380,7 @@ mod tests {
             quorum: false,
             applied: 1_204,
             written: true,
+            fresh: Some(false),
             problem: "no quorum\u{7}".to_owned(),
             members: vec![member("a", "voter", "ready"), member("d", "none", "joining")],
         };

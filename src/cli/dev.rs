@@ -76,7 +76,8 @@ pub struct DevArgs {
     #[arg(long, value_name = "N", default_value_t = NODES, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: u16,
     /// First port. Node i uses this port + 10*i for gRPC, + 1 for other nodes, + 2 for HTTP, + 3
-    /// for Redis clients, + 4 for browsers. This port + 4 leads to any node that runs
+    /// for Redis clients, + 4 for browsers, + 6 for Redis cluster clients. This port + 4 leads to
+    /// any node that runs, and this port + 5 to PostgreSQL if the command starts it
     #[arg(long, value_name = "PORT", default_value_t = BASE_PORT, value_parser = clap::value_parser!(u16).range(1..))]
     base_port: u16,
     /// Let clients of other hosts use the nodes, without TLS and keys. Only for tests. WAXWING_DEV=1

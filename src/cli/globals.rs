@@ -15,6 +15,7 @@ use waxwing_config::value::parse_duration;
 use waxwing_config::{Secret, address};
 use waxwing_rights::derive::ClusterSecret;
 
+use super::client_variables;
 use super::failure::Usage;
 use super::implied::{self, Implied};
 use super::last_good::LastGood;
@@ -116,7 +117,7 @@ impl ColorWhen {
 
 impl Globals {
     /// Adds what the options leave open. `has_nodes` is false if `--node` has its default.
-    pub(super) fn complete(&mut self, has_nodes: bool) {
+    pub(super) fn complete(&mut self, has_nodes: bool, is_for_one_node: bool) {
         self.implied = implied::find(self, has_nodes);
         // Only the user can choose this. After a failed handshake, any program may have the port.
         if let Ok(implied) = &mut self.implied
@@ -126,6 +127,15 @@ impl Globals {
         }
         if let Some(implied) = self.implied.as_ref().ok().filter(|it| !it.nodes.is_empty()) {
             self.node.clone_from(&implied.nodes);
+        }
+        let Ok(Implied { nodes, authorities, key }) = &self.implied else { return };
+        // `WAXWING_NODES` must not redirect a key that comes from `.env` or a node's variables.
+        let has_nodes =
+            has_nodes || !nodes.is_empty() || key.is_some() && self.cluster_secret_file.is_none();
+        let has_authority = self.tls_ca.is_some() || !authorities.is_empty() || self.no_tls;
+        if let Err(why) = client_variables::apply(self, has_nodes || is_for_one_node, has_authority)
+        {
+            self.implied = Err(why);
         }
     }
 
@@ -138,7 +148,7 @@ impl Globals {
     fn implied(&self) -> Result<Implied, Usage> {
         let mut current = self.clone();
         if self.cluster_secret_file.is_some() && self.implied.is_ok() {
-            current.complete(true);
+            current.complete(true, false);
         }
         current.implied.map_err(Usage)
     }
@@ -250,7 +260,7 @@ impl Globals {
 }
 
 /// Parses `HOST` or `HOST:PORT`.
-fn node_address(text: &str) -> Result<String, String> {
+pub(super) fn node_address(text: &str) -> Result<String, String> {
     let text = text.trim();
     let text = text
         .strip_prefix("http://")

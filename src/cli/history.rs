@@ -239,7 +239,9 @@ fn message_object(message: &v1::Message) -> Value {
 fn explain(reason: &str) -> String {
     let why = match reason {
         "evicted" => "they were too old or too many",
-        "unknown_start" => "the nodes that had them are gone",
+        "unknown_start" => {
+            "a node that may have had them is down, or has restarted without its store"
+        }
         "no_answer" => "a node does not answer",
         "rule_is_newer" => "they are older than the rule that keeps them",
         "invalid_position" => "the position is invalid",

@@ -305,6 +305,7 @@ async fn release(args: &ReleaseArgs, globals: &Globals) -> anyhow::Result<()> {
 async fn list(prefix: &str, limit: u32, globals: &Globals) -> anyhow::Result<()> {
     let leases = leases(globals)?;
     let found = leases.list(prefix, limit).await.map_err(|it| lease_error(&leases, it))?;
+    super::control::warn_if_outdated(leases.is_last_list_fresh(), globals);
     if globals.wants_json() {
         let leases: Vec<_> = found.leases.iter().map(rows::object).collect();
         return json(&serde_json::json!({ "leases": leases, "total": found.total }));
@@ -340,7 +341,10 @@ async fn watch(watched: LeaseWatched, count: Option<u64>, globals: &Globals) -> 
         } else {
             print_notice(globals, "these are all current leases; changes follow");
         }
-        is_current |= change == LeaseChange::Current;
+        if change == LeaseChange::Current {
+            is_current = true;
+            super::control::warn_if_outdated(leases.is_last_list_fresh(), globals);
+        }
         if let Some(left) = left.as_mut().filter(|_| is_line) {
             *left -= 1;
         }

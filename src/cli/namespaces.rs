@@ -12,7 +12,7 @@ use waxwing_rights::rates::{self, RateUnit};
 
 use super::Globals;
 use super::control::client::{Control, PAGE_LEN};
-use super::control::{confirm, use_of_state, warn_if_not_on_disk};
+use super::control::{confirm, use_of_state, warn_if_not_on_disk, warn_if_outdated};
 use super::failure::Usage;
 use super::output::{counted, json, line, print_notice};
 
@@ -166,12 +166,13 @@ pub(super) async fn run(args: NamespaceArgs, globals: &Globals) -> anyhow::Resul
         }
         NamespaceCommand::Rule(args) => rules::run(&args, globals).await,
         NamespaceCommand::List => {
-            let rows = read_all(&Control::connect(globals).await?).await?;
+            let (rows, fresh) = read_all(&Control::connect(globals).await?).await?;
+            warn_if_outdated(fresh, globals);
             if globals.wants_json() {
                 return json(&rows.iter().map(rows::to_json).collect::<Vec<_>>());
             }
             line(&rows::list(&rows))?;
-            if rows.is_empty() {
+            if rows.is_empty() && fresh != Some(false) {
                 print_notice(
                     globals,
                     "there are no namespaces yet, so keys can be created for any name",
@@ -181,6 +182,7 @@ pub(super) async fn run(args: NamespaceArgs, globals: &Globals) -> anyhow::Resul
         }
         NamespaceCommand::Show { name } => {
             let row = read(&Control::connect(globals).await?, &name).await?;
+            warn_if_outdated(row.fresh, globals);
             if globals.wants_json() {
                 json(&rows::to_json(&row))
             } else {
@@ -196,7 +198,8 @@ async fn read(control: &Control, name: &str) -> anyhow::Result<v1::NamespaceInfo
     control.call("get namespace", control.client().get_namespace(request)).await
 }
 
-async fn read_all(control: &Control) -> anyhow::Result<Vec<v1::NamespaceInfo>> {
+/// Also returns whether the state is fresh, if the node reports that.
+async fn read_all(control: &Control) -> anyhow::Result<(Vec<v1::NamespaceInfo>, Option<bool>)> {
     let (mut namespaces, mut page_token) = (Vec::new(), String::new());
     loop {
         let request = v1::ListNamespacesRequest { page_size: PAGE_LEN, page_token };
@@ -205,7 +208,7 @@ async fn read_all(control: &Control) -> anyhow::Result<Vec<v1::NamespaceInfo>> {
         namespaces.extend(page.namespaces);
         page_token = page.next_page_token;
         if page_token.is_empty() {
-            return Ok(namespaces);
+            return Ok((namespaces, page.fresh));
         }
     }
 }
@@ -221,7 +224,7 @@ async fn warn_about_default(
     // The namespaces of apps are listed in their file.
     if !globals.has_derived_key()
         && !covers(name.as_bytes(), default.as_str().as_bytes())
-        && read_all(control).await?.is_empty()
+        && read_all(control).await?.0.is_empty()
     {
         let text = format!(
             "warning: with this first namespace, nodes refuse the tokens of all unlisted namespaces, and new keys for them; \

@@ -96,6 +96,7 @@ pub(super) fn check(args: CheckArgs, globals: &Globals) -> anyhow::Result<()> {
     let mut sources = args.settings.sources();
     sources.file = args.file.or(sources.file);
     let loaded = Config::load(sources)?;
+    waxwing_node::check_files(&loaded.config).map_err(|error| Usage(format!("{error:#}")))?;
     print_verdict(globals, &loaded);
     let security = &loaded.config.security;
     if security.control_keys && security.access.is_none() {

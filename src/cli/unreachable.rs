@@ -14,7 +14,8 @@ const BAD_CERTIFICATE: &str = "no node has a valid certificate for this client";
 const WRONG_PROTOCOL: &str = "the answer does not come from a node's gRPC port";
 const SILENT: &str = "no node answers";
 
-const USE_OWN_ADDRESS: &str = "give an address of this member with --node, such as a port that is \
+const USE_OWN_ADDRESS: &str = "if it has just stopped, try again in five seconds. Otherwise, give \
+                               an address of this member with --node, such as a port that is \
                                forwarded to its pod; or correct its advertise.grpc";
 
 const DEFAULT_TRIED: &str = "\n  127.0.0.1:7400:";
@@ -107,7 +108,7 @@ pub(super) fn unreachable(tried: &str) -> anyhow::Error {
 fn hint_of_neighbours(ports: &[u16]) -> Option<String> {
     let mut addresses = ports.iter().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, *port)));
     let open = addresses.find(|it| TcpStream::connect_timeout(it, CONNECT_WITHIN).is_ok())?;
-    Some(format!("another node of `waxwing dev` seems to run; add --node {open}"))
+    Some(format!("another node seems to run on this machine; add --node {open}"))
 }
 
 pub(super) fn hint_of_code(code: &str) -> Option<&'static str> {

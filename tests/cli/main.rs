@@ -5,6 +5,7 @@
 
 mod access;
 mod certificates;
+mod client_variables;
 mod handlers;
 mod history;
 mod init;
@@ -27,6 +28,7 @@ fn help_and_version_go_to_stdout() {
         (vec!["help", "job", "add"], "--tls-ca"),
         (vec!["start", "-h"], "waxwing start --name a"),
         (vec!["drain", "--help"], "waxwing drain b --wait"),
+        (vec!["dev", "--help"], "+ 6"),
         (vec!["--version"], "waxwing 0."),
     ] {
         let ran = run(&args);

@@ -2,7 +2,9 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use cluster_tests::cli::{output, run, waxwing};
+use cluster_tests::cli::{output, run, run_async, waxwing};
+use cluster_tests::in_process::TestNode;
+use cluster_tests::wait::until;
 
 #[test]
 fn check_config_reports_faults_with_their_lines() {
@@ -94,4 +96,61 @@ fn settings_are_shown_with_sources_and_without_secrets() {
         "{}",
         open.stderr
     );
+}
+
+#[test]
+fn check_config_fails_on_files_that_stop_a_start() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let place = dir.path().to_str().expect("text");
+    for (file, flag, expected) in [
+        ("control.redb", "--name=a", "control.redb is not a control store"),
+        ("incarnation", "--name=a", "does not hold an incarnation"),
+        ("url", "--database-url-file=url", "database.url_file: "),
+    ] {
+        let path = dir.path().join(file);
+        std::fs::write(&path, "other text").expect("write");
+        let mut check = waxwing(&["check-config", "--data-dir", place, flag]);
+        output(check.current_dir(place)).expect_error(64, expected);
+        assert_eq!(std::fs::read_to_string(&path).expect("read"), "other text");
+        std::fs::remove_file(path).expect("remove");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn check_config_reads_store_of_running_node() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let node = TestNode::with_config(|config| config.node.data_dir = Some(dir.path().into())).await;
+    let data_dir = format!("--data-dir={}", dir.path().display());
+    let own = format!("--cluster-name={}", node.status().report().cluster.name);
+    let _ = run_async(&["check-config", &data_dir, &own]).await.expect_code(0);
+    // The check skips a store that changes meanwhile.
+    until("the check reads the store", async || {
+        let other = run_async(&["check-config", &data_dir, "--cluster-name=other"]).await;
+        other.code == 64 && other.stderr.contains("belongs to the cluster")
+    })
+    .await;
+}
+
+#[test]
+fn advertised_hosts_follow_the_certificate() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let run = |line: &str| {
+        output(waxwing(&Vec::from_iter(line.split(' '))).current_dir(dir.path())).expect_code(0)
+    };
+    let _ = (run("certs ca"), run("certs node a --host a.test"));
+    for (ip, grpc, redis, warning) in [
+        ("127.0.0.2", "a.test", "a.test:7403", None),
+        ("127.0.0.1", "a.test", "", None),
+        ("127.0.0.2", "b.test", "", Some("advertise.redis: clients receive 127.0.0.2:7403")),
+        ("127.0.0.1", "b.test", "", Some("advertise.grpc: clients receive b.test:7400")),
+    ] {
+        let shown = run(&format!(
+            "config show --tls-cert a.pem --tls-key a.key --listen-grpc {ip}:7400 --listen-redis {ip}:7403 --advertise-grpc {grpc}:7400"
+        ));
+        assert!(shown.stdout.contains(&format!("redis = \"{redis}\"")), "{shown:?}");
+        assert!(
+            warning.map_or(shown.stderr.is_empty(), |it| shown.stderr.contains(it)),
+            "{shown:?}"
+        );
+    }
 }

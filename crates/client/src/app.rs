@@ -59,6 +59,7 @@ pub fn variable(name: &str) -> Option<String> {
 
 /// The text of `.env` in the current folder. Other programs share this name, so the text is empty
 /// if it can't be read, and lines in other encodings are no error.
+#[expect(clippy::disallowed_methods, reason = "no node calls it")]
 pub fn dotenv_text() -> String {
     let path = Path::new(dotenv::FILE);
     // Reading a pipe would wait for a writer.

@@ -240,6 +240,8 @@ pub(crate) fn error_code(status: &Status) -> &str {
 pub(crate) fn status_message(status: &Status) -> String {
     match status.message() {
         "" => status.code().to_string(),
+        // tonic calls each end of a connection a protocol error.
+        message if message.starts_with("h2 protocol error") => "the connection broke".to_owned(),
         message => message.to_owned(),
     }
 }
@@ -316,6 +318,8 @@ mod tests {
         assert_eq!(status_reason(&status), "closed");
         status.metadata_mut().insert("waxwing-code", "draining".parse().unwrap());
         assert_eq!(status_reason(&status), "closed (draining)");
+        let status = Status::unknown("h2 protocol error: error reading a body from connection");
+        assert_eq!(status_reason(&status), "the connection broke");
     }
 
     #[test]

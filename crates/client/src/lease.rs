@@ -142,6 +142,12 @@ impl Leases {
         self.calls.list(prefix, limit).await
     }
 
+    /// Whether a Raft leader had confirmed the state that the last `list` has read, or with which a
+    /// watch has begun. `None` before that, and for nodes before version 0.7.0.
+    pub fn is_last_list_fresh(&self) -> Option<bool> {
+        *self.calls.is_list_fresh.lock()
+    }
+
     /// Reports all existing leases, and then each change.
     pub async fn watch(&self, watched: LeaseWatched) -> Result<LeaseWatch, LeaseError> {
         let stream = self.calls.watch(&watched).await?;

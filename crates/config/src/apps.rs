@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use waxwing_base::dotenv;
 use waxwing_rights::apps::{Apps, Variables};
+use waxwing_runtime::files;
 
 use super::fault::{Faults, Origin};
 use super::load::read_file;
@@ -53,24 +54,44 @@ struct FileStamp {
     changed: (i64, i64),
 }
 
+impl FileStamp {
+    fn of(file: &Path) -> Option<Self> {
+        let found = std::fs::metadata(file).ok()?;
+        Some(Self {
+            inode: found.ino(),
+            len: found.len(),
+            modified: (found.mtime(), found.mtime_nsec()),
+            changed: (found.ctime(), found.ctime_nsec()),
+        })
+    }
+}
+
 impl FileStates {
+    /// These files, as if they did not exist.
+    pub fn unread(files: impl IntoIterator<Item = PathBuf>) -> Self {
+        Self(files.into_iter().map(|file| (file, None)).collect())
+    }
+
     pub fn of(files: impl IntoIterator<Item = PathBuf>) -> Self {
-        let stamp = |file: &Path| {
-            let found = std::fs::metadata(file).ok()?;
-            Some(FileStamp {
-                inode: found.ino(),
-                len: found.len(),
-                modified: (found.mtime(), found.mtime_nsec()),
-                changed: (found.ctime(), found.ctime_nsec()),
-            })
-        };
-        Self(files.into_iter().map(|file| (file.clone(), stamp(&file))).collect())
+        Self(files.into_iter().map(|file| (file.clone(), FileStamp::of(&file))).collect())
     }
 
     /// The current state of the same files.
     #[must_use]
     pub fn current(&self) -> Self {
         Self::of(self.0.iter().map(|(file, _)| file.clone()))
+    }
+
+    /// Like `current`, outside the worker threads. It does not return while a volume hangs.
+    pub async fn sample(&self) -> Self {
+        let mut states = Vec::new();
+        for (path, _) in &self.0 {
+            // A cancelled sample may still have its thread.
+            files::wait_while_hung(path).await;
+            let file = path.clone();
+            states.push(files::call(path, move || (file.clone(), FileStamp::of(&file))).await);
+        }
+        Self(states)
     }
 
     pub const fn is_empty(&self) -> bool {

@@ -3,6 +3,8 @@
 //! A flag overrides the environment, the environment overrides the file, and the file overrides the
 //! default. Settings marked *same on all nodes* are compared when two nodes connect.
 
+#![expect(clippy::disallowed_methods, reason = "`clippy.toml` lists the functions that read files")]
+
 pub mod address;
 pub mod apps;
 mod document;
@@ -251,6 +253,8 @@ impl Default for PresenceConfig {
 #[derive(Debug, Clone, Default)]
 pub struct AdvertiseConfig {
     pub grpc: Option<String>,
+    /// Whether the node has chosen `grpc` among the addresses of its host.
+    pub is_grpc_guessed: bool,
     pub peer: Option<String>,
     pub http: Option<String>,
     pub redis: Option<String>,
@@ -318,6 +322,11 @@ impl SecurityConfig {
     /// Whether clients need a key.
     pub const fn requires_keys(&self) -> bool {
         self.app_file.is_some() || self.access_file.is_some() || self.control_keys
+    }
+
+    /// Whether clients of other hosts need no key. A file with keys overrides `allow_anonymous`.
+    pub const fn is_anonymous(&self) -> bool {
+        self.allow_anonymous && !self.requires_keys()
     }
 
     /// Whether the access file admits no client, and cluster keys are off.

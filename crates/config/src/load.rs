@@ -2,6 +2,7 @@
 //! are checked before a port opens.
 
 mod access;
+mod advertise;
 mod expect;
 mod files;
 mod memory;
@@ -76,6 +77,13 @@ pub(super) fn text_is_valid(text: &str) -> bool {
 }
 
 pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
+    let mut loading = read(&sources, host);
+    loading.data_dir();
+    loading.finish(sources)
+}
+
+/// Reads all sources and their files, but not the data directory.
+fn read(sources: &Sources, host: &Host) -> Loading {
     let mut loading = Loading::new(Config::defaults(host.name.clone()));
     if let Some(index) = keys::find("node", "name") {
         loading.origins.0[index] = Origin::Host;
@@ -84,7 +92,7 @@ pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
         loading.file(path);
     }
     loading.environment(&sources.env);
-    loading.flags(&sources);
+    loading.flags(sources);
     loading.level_of_rust(&sources.env);
     loading.expect();
     loading.platform(&sources.env, host);
@@ -95,13 +103,10 @@ pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
     loading.redis_password(&sources.env);
     loading.advertise(host);
     loading.tls();
+    loading.certified_addresses();
     loading.web();
-    loading.access(&sources);
-    loading.data_dir();
-    let Loading { mut config, origins, mut faults, warnings } = loading;
-    validate::validate(&config, &origins, &mut faults);
-    config.sources = sources;
-    faults.into_result(Loaded { config, origins, warnings })
+    loading.access(sources);
+    loading
 }
 
 struct Loading {
@@ -115,6 +120,13 @@ impl Loading {
     fn new(config: Config) -> Self {
         let origins = Origins(vec![Origin::Default; KEYS.len()]);
         Self { config, origins, faults: Faults::default(), warnings: Vec::new() }
+    }
+
+    fn finish(self, sources: Sources) -> Result<Loaded, Faults> {
+        let Self { mut config, origins, mut faults, warnings } = self;
+        validate::validate(&config, &origins, &mut faults);
+        config.sources = sources;
+        faults.into_result(Loaded { config, origins, warnings })
     }
 
     fn set(&mut self, index: usize, value: &Value, origin: &Origin) {
@@ -222,50 +234,6 @@ impl Loading {
                 self.set(index, &Value::Loose(level.to_owned()), &Origin::Env(RUST_LOG.to_owned()));
             }
             _ => {}
-        }
-    }
-
-    /// Sets the advertised addresses of a node that listens on all addresses.
-    fn advertise(&mut self, host: &Host) {
-        let listen = self.config.listen.clone();
-        let advertise = &mut self.config.advertise;
-        for (name, address, advertised) in [
-            ("grpc", Some(listen.grpc), &mut advertise.grpc),
-            ("peer", Some(listen.peer), &mut advertise.peer),
-            ("http", listen.http, &mut advertise.http),
-        ] {
-            let Some(address) = address.filter(|address| {
-                advertised.is_none() && address.ip().is_unspecified() && address.port() != 0
-            }) else {
-                continue;
-            };
-            let ip = host.address_for(address.ip(), name == "peer");
-            if let (Some(ip), Some(index)) = (ip, keys::find("advertise", name)) {
-                *advertised = Some(SocketAddr::new(ip, address.port()).to_string());
-                self.origins.0[index] = Origin::Host;
-            }
-        }
-        self.advertise_redis(host);
-    }
-
-    /// Redis clients use the host of gRPC clients, because the node's certificate has its name.
-    fn advertise_redis(&mut self, host: &Host) {
-        let Config { listen, advertise, .. } = &mut self.config;
-        let Some(address) = listen.redis_cluster.or(listen.redis).filter(|address| {
-            advertise.redis.is_none() && address.ip().is_unspecified() && address.port() != 0
-        }) else {
-            return;
-        };
-        let of_grpc = advertise.grpc.as_deref().and_then(|grpc| grpc.rsplit_once(':'));
-        let redis = match of_grpc {
-            Some((name, _)) => Some(format!("{name}:{}", address.port())),
-            None => host
-                .address_for(address.ip(), false)
-                .map(|ip| SocketAddr::new(ip, address.port()).to_string()),
-        };
-        if let (Some(redis), Some(index)) = (redis, keys::find("advertise", "redis")) {
-            advertise.redis = Some(redis);
-            self.origins.0[index] = Origin::Host;
         }
     }
 }

@@ -9,6 +9,7 @@
 //! - `leader_tasks` is what the leader does periodically.
 
 mod appends;
+mod backup;
 pub mod bootstrap;
 pub mod calls;
 mod confirmed;
@@ -24,6 +25,7 @@ mod network;
 mod pre_vote;
 pub mod store;
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests;
 pub mod transport;
 pub mod types;

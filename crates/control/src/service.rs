@@ -3,6 +3,7 @@
 //!
 //! - `reconcile` repeatedly starts, joins or leaves a group, and runs the leader's tasks.
 //! - `writer` joins waiting changes into one log entry.
+//! - `backup` saves a fresh copy of the state.
 //! - `cluster_view` provides the members of the cluster.
 //! - `convergence` decides whether a copy or a vote is on its way.
 //! - `rivals` lets only one of two groups grant leases.
@@ -13,6 +14,7 @@
 //! Invariant: a store belongs to one group at a time, and the group changes only under the store's
 //! lock. Reading the state never waits for that lock.
 
+mod backup;
 mod cluster_view;
 mod convergence;
 mod formats;
@@ -38,7 +40,8 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot, watch};
 use waxwing_base::types::{ClusterName, NodeName};
 use waxwing_link::CallHandler;
-use waxwing_runtime::supervise::{Clock, Shutdown, blocking};
+use waxwing_runtime::files;
+use waxwing_runtime::supervise::{Clock, Shutdown};
 
 use super::model::{Answer, Batch, Change, Command, ControlState, GroupId, MemberAt};
 use super::raft::calls::{ProposalError, RpcTransport};
@@ -50,6 +53,7 @@ use super::raft::{Group, GroupReport};
 use formats::KnownFormats;
 use writer::PendingProposal;
 
+pub use backup::Backup;
 pub use cluster_view::ClusterView;
 pub use formats::FormatError;
 pub use init::BootstrapError;
@@ -240,6 +244,11 @@ impl ControlInner {
         self.current.read().group.clone()
     }
 
+    /// Runs `work` outside the worker threads, because it waits for the store's file.
+    fn write_store<T>(&self, work: impl FnOnce() -> T) -> T {
+        files::call_in_place(&self.config.data_dir.clone().unwrap_or_default().join(FILE), work)
+    }
+
     /// Runs the group that the store has joined.
     async fn start_group(&self, store: &mut Store) -> anyhow::Result<Group> {
         self.rejoins.store(false, Ordering::Release);
@@ -264,7 +273,7 @@ impl ControlInner {
         if store.identity().group.is_some_and(|current| current != id) && !store.is_blank() {
             return Ok(None);
         }
-        blocking(|| store.join(id))?;
+        self.write_store(|| store.join(id))?;
         let group = self.start_group(store).await?;
         self.publish();
         self.wake.notify_one();
@@ -283,7 +292,7 @@ impl ControlInner {
         if let Some(group) = group {
             group.stop().await;
         }
-        blocking(|| store.forget(id))?;
+        self.write_store(|| store.forget(id))?;
         self.current.write().set(id, None);
         self.changed.send_replace(());
         self.publish();
@@ -306,7 +315,7 @@ impl ControlInner {
             group.stop().await;
         }
         let member = self.cluster_view.own_raft_member(self.is_durable());
-        blocking(|| store.recover((id, member), group, &state))?;
+        self.write_store(|| store.recover((id, member), group, &state))?;
         self.current.write().set(id, None);
         self.start_group(store).await?;
         self.publish();

@@ -78,6 +78,7 @@ impl<'a> TlsOptions<'a> {
         }
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs at the start")]
     pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, String> {
         let checks_name = self.checks_name();
         let mut own = Vec::new();
@@ -134,6 +135,7 @@ impl<'a> TlsOptions<'a> {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs at the start")]
 fn certificates(option: &str, path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let text = read_public(Path::new(path)).map_err(|why| format!("{option}: {why}"))?;
     let all: Result<Vec<_>, _> =

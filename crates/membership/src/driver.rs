@@ -1,14 +1,14 @@
 //! The task that runs chitchat and keeps the view current.
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use waxwing_base::injected_bugs;
 use waxwing_base::types::{Incarnation, Time};
-use waxwing_runtime::log;
 use waxwing_runtime::supervise::Shutdown;
 use waxwing_runtime::supervise::backoff::Backoff;
+use waxwing_runtime::{files, log};
 
 use super::config::IncarnationStore;
 use super::envelope::Control;
@@ -184,21 +184,18 @@ pub(super) async fn store_incarnation(
     incarnation: Incarnation,
 ) -> std::io::Result<()> {
     let Some(store) = store.cloned() else { return Ok(()) };
-    // The timing of another thread would keep a simulation from repeating exactly.
-    if injected_bugs::is_simulated() {
-        return store.store(incarnation);
-    }
-    match tokio::task::spawn_blocking(move || store.store(incarnation)).await {
-        Ok(stored) => stored,
-        Err(failed) => Err(std::io::Error::other(failed)),
-    }
+    files::call(Path::new("the file incarnation"), move || store.store(incarnation)).await
 }
+
+/// Gossip waits for the new incarnation, so a disk that hangs would keep the node out.
+const STORE_TIME_MAX: Duration = Duration::from_secs(2);
 
 async fn reincarnate(shared: &MembershipInner, above: Incarnation, why: &str) {
     let store = shared.config.incarnations.as_ref();
     let mine = shared.core.lock().me.replica.incarnation;
     let next = next_incarnation(above.max(mine), store, shared.clock.unix_ms());
-    let stored = store_incarnation(store, next).await;
+    let stored = tokio::time::timeout(STORE_TIME_MAX, store_incarnation(store, next)).await;
+    let stored = stored.unwrap_or_else(|_| Err(std::io::Error::other("the disk does not answer")));
     if let Err(error) = &stored {
         log::error!(%error, "cannot store the incarnation on disk");
     }

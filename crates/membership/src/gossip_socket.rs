@@ -17,7 +17,7 @@ use waxwing_runtime::supervise::Clock;
 
 use super::GossipCarrier;
 use super::bucket::Buckets;
-use super::envelope::{self, Control, Envelope, Kind, Piece, Sender};
+use super::envelope::{self, Control, Envelope, Kind, Piece, SKEW_MAX_MS, Sender};
 use super::fragment::Reassembly;
 use super::peers::Peers;
 use super::rejected::{Rejected, Rejections};
@@ -28,6 +28,8 @@ use super::view::OVERDUE;
 
 /// A wrong clock or key remains a problem for this long after the last datagram that showed it.
 const SHOWN_FOR: Duration = Duration::from_secs(60);
+/// After a pause, the node has read the datagrams in its socket and its links within this time.
+const BUFFERS_READ_WITHIN: Duration = Duration::from_secs(5);
 const SKEWED_MAX: usize = 64;
 
 pub(super) struct GossipSocket {
@@ -67,6 +69,10 @@ struct Intake {
     reassembly: Reassembly,
     skewed: HashMap<SocketAddr, Skew>,
     unknown_key: Option<(SocketAddr, Time)>,
+    /// When the last genuine datagram arrived, by the wall clock, which runs while a host sleeps.
+    arrived_ms: Option<u64>,
+    /// When the first one arrived after a long silence.
+    resumed: Option<Time>,
 }
 
 /// An authenticated sender whose clock differs too much from this node's.
@@ -334,7 +340,12 @@ impl GossipSocket {
             // A link that has stalled delivers old datagrams.
             return if transport == Transport::Link { Ok(None) } else { Err(Rejected::Replay) };
         }
-        if let Err(ahead_ms) = envelope.skew(self.clock.unix_ms()) {
+        let unix_ms = self.clock.unix_ms();
+        let is_after_pause = intake.note_arrival(unix_ms, now);
+        if let Err(ahead_ms) = envelope.skew(unix_ms) {
+            if is_after_pause && ahead_ms < 0 {
+                return Err(Rejected::Late);
+            }
             intake.skewed(sender, ahead_ms, now);
             return Err(Rejected::Clock);
         }
@@ -386,6 +397,14 @@ impl GossipSocket {
 }
 
 impl Intake {
+    /// Returns whether the datagram may have waited during a long pause of this node.
+    fn note_arrival(&mut self, unix_ms: u64, now: Time) -> bool {
+        if self.arrived_ms.replace(unix_ms).is_some_and(|last| unix_ms > last + SKEW_MAX_MS / 2) {
+            self.resumed = Some(now);
+        }
+        self.resumed.is_some_and(|at| now.since(at) < BUFFERS_READ_WITHIN)
+    }
+
     /// Keeps one source while its datagrams continue, so that the text of the problem does not
     /// change.
     fn note_unknown_key(&mut self, source: SocketAddr, now: Time) {
@@ -406,5 +425,21 @@ impl Intake {
 impl std::fmt::Debug for GossipSocket {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("GossipSocket").field("address", &self.address()).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn old_datagrams_are_late_only_after_pause() {
+        let mut intake = Intake::default();
+        for (second, is_after_pause) in
+            [(0, false), (1, false), (61, true), (62, true), (66, false)]
+        {
+            let ms = second * 1_000;
+            assert_eq!(intake.note_arrival(ms, Time::from_millis(ms)), is_after_pause, "{second}");
+        }
     }
 }

@@ -128,6 +128,17 @@ impl MembershipHandle {
         self.shared.core.lock().has_other_seeds()
     }
 
+    /// The addresses of the seeds, without this node's own. An unresolved seed has its name.
+    pub fn other_seeds(&self) -> BTreeSet<String> {
+        self.shared.core.lock().other_seeds()
+    }
+
+    /// Whether this peer has shown a sign of life just now. Peers that fall silent together are
+    /// down one after the other, but none of them is heard when the first one is down.
+    pub fn is_heard(&self, peer: &NodeName) -> bool {
+        self.shared.core.lock().view.is_heard(peer, self.shared.clock.now())
+    }
+
     /// Whether the only seed is a DNS name that does not list this node. If the name stands for all
     /// nodes, its answer is outdated.
     pub fn is_missing_in_dns(&self) -> bool {

@@ -59,7 +59,8 @@ pub struct MemberNetwork {
     /// The `Members::digest` at which other nodes had copies of its history, or 0 while they lack
     /// some. `None` without history.
     pub history_digest: Option<u64>,
-    /// The master names that Sentinel clients use, as far as the member knows, separated by spaces.
+    /// The namespaces and master names that Sentinel clients use, as far as the member knows,
+    /// separated by spaces.
     pub sentinel_names: String,
 }
 

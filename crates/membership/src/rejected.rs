@@ -22,6 +22,8 @@ pub(super) enum Rejected {
     EarlierSelf,
     Replay,
     Clock,
+    /// Too old, because it has waited in a buffer while this node was paused.
+    Late,
     /// A piece that does not fit its message, or a message whose pieces did not all arrive.
     Fragment,
     /// A message over the size limit, as sent or decompressed.
@@ -32,7 +34,7 @@ pub(super) enum Rejected {
     Overrun,
 }
 
-const ALL: [Rejected; 14] = [
+const ALL: [Rejected; 15] = [
     Rejected::Length,
     Rejected::Version,
     Rejected::Key,
@@ -43,6 +45,7 @@ const ALL: [Rejected; 14] = [
     Rejected::EarlierSelf,
     Rejected::Replay,
     Rejected::Clock,
+    Rejected::Late,
     Rejected::Fragment,
     Rejected::Size,
     Rejected::Content,
@@ -50,9 +53,9 @@ const ALL: [Rejected; 14] = [
 ];
 
 impl Rejected {
-    /// Whether the reason is normal, because a restart leaves such datagrams behind.
+    /// Whether the reason is normal, because a restart or a pause leaves such datagrams behind.
     pub(super) const fn is_harmless(self) -> bool {
-        matches!(self, Self::EarlierSelf)
+        matches!(self, Self::EarlierSelf | Self::Late)
     }
 
     pub(super) const fn as_str(self) -> &'static str {
@@ -67,6 +70,7 @@ impl Rejected {
             Self::EarlierSelf => "earlier_self",
             Self::Replay => "replay",
             Self::Clock => "clock",
+            Self::Late => "late",
             Self::Fragment => "fragment",
             Self::Size => "size",
             Self::Content => "content",

@@ -2,7 +2,7 @@
 //!
 //! Lock order: `core`, then any lock inside `gossip_socket`. No lock is held across an await.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -104,6 +104,16 @@ impl Core {
 
     pub(super) fn has_other_seeds(&self) -> bool {
         self.lookups.len() < self.seeds.len() || self.lookups.iter().any(Lookup::may_be_other)
+    }
+
+    pub(super) fn other_seeds(&self) -> BTreeSet<String> {
+        let of_seed = |seed: &String| match self.lookups.iter().find(|it| it.seed == *seed) {
+            Some(Lookup { addresses, failed: None, .. }) => {
+                addresses.iter().map(ToString::to_string).collect()
+            }
+            _ => vec![seed.clone()],
+        };
+        self.seeds.iter().flat_map(of_seed).collect()
     }
 
     pub(super) fn is_missing_in_dns(&self) -> bool {

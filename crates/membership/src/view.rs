@@ -404,6 +404,12 @@ impl View {
             && seen.is_some_and(|seen| seen.proven_death(self.awake(now)).is_some())
     }
 
+    /// Whether the member has shown a sign of life just now. A silent member is down a little
+    /// later.
+    pub(crate) fn is_heard(&self, name: &NodeName, now: Time) -> bool {
+        self.observation_of(name).is_some_and(|seen| seen.fresh(self.awake(now), &self.timing))
+    }
+
     pub(crate) fn has_left(&self, name: &NodeName) -> bool {
         match self.observations.get(name).and_then(BTreeMap::last_key_value) {
             // A node that has started later learns of the end from gossip.

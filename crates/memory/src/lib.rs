@@ -42,6 +42,7 @@ pub fn return_free_memory(runtime: &Runtime) {
 }
 
 /// Resident memory without the program's code. `None` on systems other than Linux.
+#[expect(clippy::disallowed_methods, reason = "the kernel answers without a disk")]
 fn resident_data_kib() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;

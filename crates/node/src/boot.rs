@@ -10,11 +10,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use anyhow::Context as _;
+use futures_util::FutureExt as _;
 use waxwing_base::types::NodeName;
 use waxwing_broker::{Authenticator, Broker};
 use waxwing_changes::{Changes, ChangesDeps};
 use waxwing_config::Config;
 use waxwing_config::limits::LimitsHandle;
+use waxwing_control::raft::store::{self, Store};
 use waxwing_control::raft::transport::LinkTransport;
 use waxwing_control::service::{self, ClusterView, Control, ControlConfig};
 use waxwing_database::{Address, ClusterIdentity, Dispatcher, DispatcherDeps};
@@ -265,7 +267,11 @@ pub(super) async fn start(
 
     notices::started(&parts);
     if let Some(path) = parts.config.cluster.expect_file.clone() {
-        let follow = move || super::expect_file::follow(path.clone(), expect.clone(), clock);
+        let shutdown = shutdown.clone();
+        let follow = move || {
+            let follow = super::expect_file::follow(path.clone(), expect.clone(), clock);
+            shutdown.clone().run_until_cancelled_owned(follow).map(drop)
+        };
         supervisor.spawn_restarting(Task::ExpectFile, follow);
     }
     // Before the fronts, so that no client comes in earlier.
@@ -366,6 +372,18 @@ fn start_store(
     }
 }
 
+/// Returns the error that a start would have for a file which `Config::load` does not read. Takes
+/// no lock and changes no file, so the node may be running.
+pub fn check_files(config: &Config) -> anyhow::Result<()> {
+    database_address(config)?;
+    if let Some(data_dir) = &config.node.data_dir {
+        IncarnationFile::check(data_dir)?;
+        Store::check(&data_dir.join(store::FILE), &config.cluster.name)?;
+    }
+    Ok(())
+}
+
+#[expect(clippy::disallowed_methods, reason = "runs at the start")]
 fn database_address(config: &Config) -> anyhow::Result<Option<Address>> {
     let (setting, url) = match (&config.database.url, &config.database.url_file) {
         (Some(url), _) => ("database.url", Ok(String::from_utf8_lossy(url.expose()).into_owned())),

@@ -25,7 +25,7 @@ impl Certificates {
         let files =
             [&tls.cert, &tls.key, &tls.client_ca, &tls.peer_ca, &web.cert, &web.key].into_iter();
         Self {
-            seen: FileStates::of(files.flatten().cloned()),
+            seen: FileStates::unread(files.flatten().cloned()),
             is_due: true,
             day: tls.derive.then(today),
         }
@@ -38,7 +38,7 @@ impl Certificates {
                 return std::future::pending().await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
-            let now = self.seen.current();
+            let now = self.seen.sample().await;
             let day = self.day.map(|_| today());
             if std::mem::take(&mut self.is_due) || now != self.seen || day != self.day {
                 (self.seen, self.day) = (now, day);
@@ -54,6 +54,7 @@ impl Certificates {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests {
     use super::*;
 

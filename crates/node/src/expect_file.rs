@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use waxwing_config::read_expect_file;
-use waxwing_runtime::log;
-use waxwing_runtime::supervise::{Clock, blocking};
+use waxwing_runtime::supervise::Clock;
+use waxwing_runtime::{files, log};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
@@ -16,7 +16,9 @@ pub(super) async fn follow(path: PathBuf, expect: Arc<AtomicUsize>, clock: Clock
     let (mut ticks, mut has_failed) = (clock.ticks(INTERVAL), false);
     loop {
         ticks.tick().await;
-        let read = blocking(|| read_expect_file(&path));
+        let file = path.clone();
+        #[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
+        let read = files::call(&path, move || read_expect_file(&file)).await;
         match &read {
             Ok(nodes) if expect.swap(*nodes, Ordering::Relaxed) != *nodes => {
                 log::info!(nodes, "the expected number of nodes has changed");

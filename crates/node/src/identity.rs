@@ -7,12 +7,15 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use waxwing_base::types::Incarnation;
 use waxwing_membership::IncarnationStore;
 
 const FILE: &str = "incarnation";
+/// The extension of a file until it is complete.
+const TEMPORARY: &str = "tmp";
 const FIRST_WORD: &str = "waxwing-incarnation";
 /// The file is one short line. Anything longer is another file.
 const LEN_MAX: u64 = 128;
@@ -23,6 +26,8 @@ pub enum IdentityError {
     Create { path: PathBuf, source: io::Error },
     #[error("cannot read {path}")]
     Read { path: PathBuf, source: io::Error },
+    #[error("cannot write {path}, which an earlier start has left; remove it")]
+    Write { path: PathBuf, source: io::Error },
     /// The file is unchanged.
     #[error(
         "{path} does not hold an incarnation (found {found:?}); if this node's past is of no \
@@ -35,37 +40,54 @@ pub enum IdentityError {
 #[derive(Debug)]
 pub struct IncarnationFile {
     path: PathBuf,
-    highest: Mutex<Incarnation>,
+    highest: AtomicU64,
+    /// Held during a write, so that the lower of two numbers cannot be written last.
+    writing: Mutex<()>,
 }
 
 impl IncarnationFile {
     /// Creates the directory if it is missing. A missing file counts as zero.
+    #[expect(clippy::disallowed_methods, reason = "runs at the start")]
     pub fn open(data_dir: &Path) -> Result<Self, IdentityError> {
         fs::create_dir_all(data_dir)
             .map_err(|source| IdentityError::Create { path: data_dir.to_owned(), source })?;
         let path = data_dir.join(FILE);
         let highest = read(&path)?;
-        Ok(Self { path, highest: Mutex::new(highest) })
+        Ok(Self { path, highest: highest.0.into(), writing: Mutex::default() })
+    }
+
+    /// Returns the error that `open` or the next write would return, but changes no file.
+    #[expect(clippy::disallowed_methods, reason = "no node calls it")]
+    pub fn check(data_dir: &Path) -> Result<(), IdentityError> {
+        let path = data_dir.join(FILE);
+        read(&path)?;
+        let path = path.with_extension(TEMPORARY);
+        match File::options().write(true).open(&path) {
+            Err(source) if source.kind() != io::ErrorKind::NotFound => {
+                Err(IdentityError::Write { path, source })
+            }
+            _ => Ok(()),
+        }
     }
 }
 
 impl IncarnationStore for IncarnationFile {
     fn highest(&self) -> Incarnation {
-        *self.highest.lock()
+        Incarnation(self.highest.load(Ordering::Acquire))
     }
 
     fn store(&self, incarnation: Incarnation) -> io::Result<()> {
-        // Held during the write, so that the lower of two numbers cannot be written last.
-        let mut highest = self.highest.lock();
-        if incarnation <= *highest {
+        let _writing = self.writing.lock();
+        if incarnation <= self.highest() {
             return Ok(());
         }
         replace(&self.path, &format!("{FIRST_WORD} {incarnation}\n"))?;
-        *highest = incarnation;
+        self.highest.store(incarnation.0, Ordering::Release);
         Ok(())
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs at the start")]
 fn read(path: &Path) -> Result<Incarnation, IdentityError> {
     let failed = |source| IdentityError::Read { path: path.to_owned(), source };
     let corrupt = |found: &str| IdentityError::Corrupt {
@@ -89,8 +111,9 @@ fn read(path: &Path) -> Result<Incarnation, IdentityError> {
 }
 
 /// Replaces the file atomically. After a crash it has either the old or the new text.
+#[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
 pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let temporary = path.with_extension("tmp");
+    let temporary = path.with_extension(TEMPORARY);
     let mut file = File::create(&temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
@@ -104,6 +127,7 @@ pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests {
     use super::*;
 

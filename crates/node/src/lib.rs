@@ -5,6 +5,7 @@
 //! kill.
 
 mod access;
+mod background_file;
 mod boot;
 mod certificates;
 mod commands;
@@ -32,7 +33,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 use waxwing_broker::Broker;
 use waxwing_config::Config;
 use waxwing_config::limits::LimitsHandle;
@@ -53,12 +54,11 @@ use waxwing_status::StatusHandle;
 
 use crate::telemetry::LogLevel;
 use access::AccessUpdater;
-use certificates::Certificates;
+pub use boot::check_files;
 use drain::DrainRun;
 pub use issuer_keys::with_published_keys;
 use log_level::LogLevels;
 pub use ports::{Bound, PortsError, bind_reason};
-use saved_files::SavedFiles;
 use signals::Signal;
 pub use signals::{ReloadSignal, Signals};
 
@@ -190,29 +190,19 @@ impl Node {
             let watch = move || memory::watch::run(of_task, limit);
             drop(parts.supervisor.spawn_on_thread(Task::MemoryBudget, watch)?);
         }
-        let mut settings = parts.config.clone();
-        let mut is_stopping = false;
-        let mut certificates = Certificates::of(&settings);
-        let mut saved = SavedFiles::since(&settings.watched);
+        let (mut is_stopping, reload_requested) = (false, Notify::new());
+        let mut reloads =
+            Box::pin(reload::run(&parts, &self.handle.status, &self.log, &reload_requested));
         let ended = self.handle.ended();
         tokio::pin!(ended);
         loop {
             let signal = tokio::select! {
                 () = &mut ended => break,
+                () = &mut reloads => break,
                 signal = signals.next() => signal,
-                () = saved.changed(parts.clock) => Signal::Reload,
-                () = certificates.changed(parts.tls.is_some() || parts.web_tls.is_some()) => {
-                    reload::reload_certificates(&parts, &mut settings, &mut certificates);
-                    continue;
-                }
             };
             match signal {
-                Signal::Reload => {
-                    // After a failed reload, changed certificates must still be noticed.
-                    if reload::reload(&parts, &self.handle.status, &self.log, &mut settings) {
-                        certificates = Certificates::of(&settings);
-                    }
-                }
+                Signal::Reload => reload_requested.notify_one(),
                 Signal::Stop if is_stopping => {
                     anyhow::bail!("a second signal ended the node before it had drained");
                 }

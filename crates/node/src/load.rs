@@ -17,7 +17,7 @@ const COPYING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs until the shutdown.
 pub(super) async fn report(parts: Arc<Parts>) {
-    let mut file = parts.config.node.data_dir.as_deref().map(MembersFile::new);
+    let file = parts.config.node.data_dir.as_deref().map(MembersFile::new);
     let mut members = parts.membership.watch();
     loop {
         let sessions = parts.broker.session_counts().attached;
@@ -30,8 +30,8 @@ pub(super) async fn report(parts: Arc<Parts>) {
         let is_copied = parts.router.history().is_confirmed_copied();
         let history_digest = is_copied.map(|is_copied| if is_copied { digest } else { 0 });
         parts.membership.set_history_digest(history_digest);
-        if let Some(file) = &mut file {
-            file.write(parts.membership.remembered());
+        if let Some(file) = &file {
+            file.write(&parts.membership.remembered());
         }
         let interval = if history_digest == Some(0) { COPYING_INTERVAL } else { INTERVAL };
         let due = parts.clock.next_multiple(interval);

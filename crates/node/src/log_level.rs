@@ -49,7 +49,7 @@ impl LogLevels {
             None => level.clone_into(&mut permanent.level),
             Some(time) => self.revert_after(time.min(TIME_MAX), permanent.change),
         }
-        log::info!(level, before, ?for_time, "log level set");
+        log::info!(filter = level, before, ?for_time, "log level set");
         Ok(before)
     }
 
@@ -65,7 +65,7 @@ impl LogLevels {
                 return;
             }
             match this.log.set(&permanent.level) {
-                Ok(_) => log::info!(level = permanent.level, "log level restored"),
+                Ok(_) => log::info!(filter = permanent.level, "log level restored"),
                 Err(error) => log::warn!(%error, "cannot restore the log level"),
             }
         });

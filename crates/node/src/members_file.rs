@@ -12,25 +12,25 @@ use waxwing_control::raft::store::Store;
 use waxwing_control::raft::types::RaftMember;
 use waxwing_membership::{RememberedMember, RememberedMembers};
 use waxwing_runtime::log;
-use waxwing_runtime::supervise::blocking;
 
-use super::identity::replace;
+use super::background_file::BackgroundFile;
 
 const FILE: &str = "members";
 
 #[derive(Debug)]
 pub(super) struct MembersFile {
     path: PathBuf,
-    written: Option<RememberedMembers>,
-    has_failed: bool,
+    file: BackgroundFile,
 }
 
 impl MembersFile {
     pub(super) fn new(data_dir: &Path) -> Self {
-        Self { path: data_dir.join(FILE), written: None, has_failed: false }
+        let path = data_dir.join(FILE);
+        Self { file: BackgroundFile::new(path.clone()), path }
     }
 
     /// Returns the members of the Raft group if the file is missing, as in a directory of 0.4.0.
+    #[expect(clippy::disallowed_methods, reason = "runs at the start")]
     pub(super) fn read(&self, store: &Store) -> RememberedMembers {
         let text = std::fs::read_to_string(&self.path).unwrap_or_else(|error| {
             if error.kind() != ErrorKind::NotFound {
@@ -56,17 +56,8 @@ impl MembersFile {
     }
 
     /// Writes the file if the members have changed, or if the last write has failed.
-    pub(super) fn write(&mut self, members: RememberedMembers) {
-        if self.written.as_ref() == Some(&members) {
-            return;
-        }
-        let lines = members.iter().map(|(name, it)| line(name.as_str(), it));
-        let written = blocking(|| replace(&self.path, &lines.collect::<String>()));
-        if let (Err(error), false) = (&written, self.has_failed) {
-            log::warn!(%error, path = %self.path.display(), "cannot store the members");
-        }
-        self.has_failed = written.is_err();
-        self.written = written.is_ok().then_some(members);
+    pub(super) fn write(&self, members: &RememberedMembers) {
+        self.file.set(Some(members.iter().map(|(name, it)| line(name.as_str(), it)).collect()));
     }
 }
 

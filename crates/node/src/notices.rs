@@ -58,7 +58,7 @@ pub(super) fn started(parts: &Parts) {
 
 /// Why the node is insecure, if it is.
 pub(super) fn insecure(config: &Config) -> Option<&'static str> {
-    match (config.security.allow_plaintext, config.security.allow_anonymous) {
+    match (config.security.allow_plaintext, config.security.is_anonymous()) {
         (true, true) => Some("clients may connect from anywhere, without TLS and without keys"),
         (true, false) => Some("clients may connect from anywhere without TLS"),
         (false, true) => Some("clients may connect from anywhere without keys"),

@@ -1,26 +1,53 @@
 //! Reloads settings after SIGHUP: limits, log level, certificates, keys and secrets. All of them
 //! are checked first. If there is any error, nothing changes.
 
+use std::path::Path;
 use std::sync::Arc;
 
+use tokio::sync::Notify;
 use waxwing_config::{Config, Faults, Reloaded, TlsConfig, WebConfig, keys};
 use waxwing_rights::AccessPolicy;
-use waxwing_runtime::log;
 use waxwing_runtime::tls::certificate::date;
+use waxwing_runtime::{files, log};
 use waxwing_status::StatusHandle;
 
 use super::certificates::Certificates;
 use super::log_level::LogLevels;
+use super::saved_files::SavedFiles;
 use super::{Parts, memory};
 
-/// `current` holds the active settings. Returns `false` if the new settings have errors.
-pub(super) fn reload(
-    parts: &Parts,
-    status: &StatusHandle,
-    log: &LogLevels,
-    current: &mut Config,
-) -> bool {
-    match read(parts, log, current) {
+/// Reloads when `requested` is notified, and when a file changes. Never returns.
+pub(super) async fn run(parts: &Parts, status: &StatusHandle, log: &LogLevels, requested: &Notify) {
+    let mut settings = parts.config.clone();
+    let mut certificates = Certificates::of(&settings);
+    let mut saved = SavedFiles::since(&settings.watched);
+    loop {
+        tokio::select! {
+            () = requested.notified() => {}
+            () = saved.changed(parts.clock) => {}
+            () = certificates.changed(parts.tls.is_some() || parts.web_tls.is_some()) => {
+                reload_certificates(parts, &mut settings, &mut certificates).await;
+                continue;
+            }
+        }
+        #[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
+        let reloaded = read_files(&parts.config, Config::reload).await;
+        // After a failed reload, changed certificates must still be noticed.
+        if report(status, reloaded.map(|it| apply(parts, log, &mut settings, it)), &settings) {
+            certificates = Certificates::of(&settings);
+        }
+    }
+}
+
+/// Runs `read` on a thread that may block.
+async fn read_files<T: Send + 'static>(config: &Config, read: fn(&Config) -> T) -> T {
+    let config = config.clone();
+    files::call(Path::new("the files of the settings"), move || read(&config)).await
+}
+
+/// Logs the changes or the errors. Returns `false` for errors.
+fn report(status: &StatusHandle, changed: Result<Vec<String>, Faults>, current: &Config) -> bool {
+    match changed {
         Ok(changed) => {
             status.set_reload_faults(Faults::default());
             if changed.is_empty() {
@@ -46,10 +73,9 @@ pub(super) fn reload(
     }
 }
 
-/// Reads and applies the settings. Returns a description of each change.
-fn read(parts: &Parts, log: &LogLevels, current: &mut Config) -> Result<Vec<String>, Faults> {
-    let Reloaded { limits, log_level, secrets, tls, web, access, mut waiting } =
-        parts.config.reload()?;
+/// Applies the settings to `current`, the active ones. Returns a description of each change.
+fn apply(parts: &Parts, log: &LogLevels, current: &mut Config, new: Reloaded) -> Vec<String> {
+    let Reloaded { limits, log_level, secrets, tls, web, access, mut waiting } = new;
     let mut before = current.clone();
     // An operator may have set another level since.
     before.log.level = log.permanent();
@@ -69,7 +95,7 @@ fn read(parts: &Parts, log: &LogLevels, current: &mut Config) -> Result<Vec<Stri
     if before.log.level != current.log.level {
         // The level is already checked, so this error concerns only the log itself.
         if let Err(error) = log.set(&current.log.level, None) {
-            log::error!(error, level = current.log.level, "cannot set the log level");
+            log::error!(error, filter = current.log.level, "cannot set the log level");
         }
     }
     if before.cluster.secrets != current.cluster.secrets {
@@ -81,7 +107,7 @@ fn read(parts: &Parts, log: &LogLevels, current: &mut Config) -> Result<Vec<Stri
     if !waiting.is_empty() {
         log::warn!(settings = waiting.join(", "), "some changed settings need a restart");
     }
-    Ok(changed)
+    changed
 }
 
 /// Applies the access file. Returns a description of the change.
@@ -119,14 +145,14 @@ fn counted(count: usize, noun: &str) -> String {
 }
 
 /// Reloads only the certificates, because their files have changed.
-pub(super) fn reload_certificates(
-    parts: &Parts,
-    current: &mut Config,
-    certificates: &mut Certificates,
-) {
+async fn reload_certificates(parts: &Parts, current: &mut Config, certificates: &mut Certificates) {
     let mut waiting = Vec::new();
-    let of_node = current.reload_tls().map(|tls| take_tls(parts, current, tls, &mut waiting));
-    let of_web = current.reload_web().map(|web| take_web(parts, current, web, &mut waiting));
+    #[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
+    let tls = read_files(current, Config::reload_tls).await;
+    let of_node = tls.map(|tls| take_tls(parts, current, tls, &mut waiting));
+    #[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
+    let web = read_files(current, Config::reload_web).await;
+    let of_web = web.map(|web| take_web(parts, current, web, &mut waiting));
     for result in [of_node, of_web] {
         match result {
             Ok(None) => {}

@@ -36,7 +36,7 @@ impl SavedFiles {
             } else {
                 tokio::time::sleep(UNCHANGED_FOR).await;
             }
-            let current = self.seen.current();
+            let current = self.seen.sample().await;
             let before = std::mem::replace(&mut self.seen, current);
             if before == self.seen && before != self.applied {
                 self.applied = before;
@@ -47,6 +47,7 @@ impl SavedFiles {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests {
     use tokio::time::timeout;
 

@@ -7,6 +7,7 @@
 //! and counts them.
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, reload};
 use waxwing_config::LogFormat;
 use waxwing_config::level::parse_level;
+use waxwing_runtime::files;
 use waxwing_runtime::metrics::names;
 
 /// Why the log or its level could not be set. The earlier setting stays.
@@ -86,7 +88,7 @@ pub fn init(
     let (filter, handle) = reload::Layer::new(filter);
     let registry = tracing_subscriber::registry().with(filter);
     let queue = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX);
-    let (queue, guard) = queue.thread_name("log").finish(io::stderr());
+    let (queue, guard) = queue.thread_name("log").finish(ListedStderr);
     let to_stderr = |len_max| OneLine { queue: queue.clone(), len_max };
     let layer = tracing_subscriber::fmt::layer();
     match format {
@@ -104,6 +106,19 @@ pub fn init(
         LogLevel { current: Arc::new(Mutex::new(level.to_owned())), filter: Some(handle) },
         QueuedLines(guard),
     ))
+}
+
+/// Lets the status report a write to stderr that hangs.
+struct ListedStderr;
+
+impl Write for ListedStderr {
+    fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
+        files::listed(Path::new("the log"), || io::stderr().write(lines))
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        io::stderr().flush()
+    }
 }
 
 /// Writes each event as one bounded line.

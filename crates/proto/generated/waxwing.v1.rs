@@ -3575,6 +3575,8 @@ pub struct ListLeasesResponse {
     /// Requests the next page. Empty: this is the last page.
     #[prost(string, tag = "4")]
     pub next_page_token: ::prost::alloc::string::String,
+    #[prost(bool, optional, tag = "5")]
+    pub fresh: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchLeasesRequest {
@@ -3586,6 +3588,9 @@ pub struct WatchLeasesRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseEvent {
+    /// Set with `current`, and in empty events.
+    #[prost(bool, optional, tag = "4")]
+    pub fresh: ::core::option::Option<bool>,
     #[prost(oneof = "lease_event::Kind", tags = "1, 2, 3")]
     pub kind: ::core::option::Option<lease_event::Kind>,
 }
@@ -3668,6 +3673,9 @@ pub struct NamespaceInfo {
     /// The access file of the responding node has an entry for this namespace. The node uses that one.
     #[prost(bool, tag = "7")]
     pub overridden: bool,
+    /// Set only by `GetNamespace`.
+    #[prost(bool, optional, tag = "8")]
+    pub fresh: ::core::option::Option<bool>,
 }
 /// A rule for the topics that match the pattern. An absent setting leaves the decision to other
 /// rules. If several matching rules have a setting, the rule with the longest text before its first
@@ -3853,6 +3861,8 @@ pub struct ListNamespacesResponse {
     /// Requests the next page. Empty: this is the last page.
     #[prost(string, tag = "3")]
     pub next_page_token: ::prost::alloc::string::String,
+    #[prost(bool, optional, tag = "4")]
+    pub fresh: ::core::option::Option<bool>,
 }
 /// What a key allows: patterns of topics and leases with `*`, as in the access file.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3949,6 +3959,8 @@ pub struct ListKeysResponse {
     /// Requests the next page. Empty: this is the last page.
     #[prost(string, tag = "3")]
     pub next_page_token: ::prost::alloc::string::String,
+    #[prost(bool, optional, tag = "4")]
+    pub fresh: ::core::option::Option<bool>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InitControlRequest {
@@ -3986,6 +3998,8 @@ pub struct ControlStatusResponse {
     /// Whether the group has ever stored anything.
     #[prost(bool, tag = "8")]
     pub written: bool,
+    #[prost(bool, optional, tag = "9")]
+    pub fresh: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ControlMember {
@@ -4011,6 +4025,9 @@ pub struct BackupControlRequest {}
 pub struct BackupPart {
     #[prost(bytes = "bytes", tag = "1")]
     pub data: ::prost::bytes::Bytes,
+    /// Whether the backup has all changes from before its request. A restore ignores it.
+    #[prost(bool, optional, tag = "2")]
+    pub fresh: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RestoreControlResponse {
@@ -4033,6 +4050,8 @@ pub struct ListAuditRequest {
 pub struct ListAuditResponse {
     #[prost(message, repeated, tag = "1")]
     pub lines: ::prost::alloc::vec::Vec<AuditLine>,
+    #[prost(bool, optional, tag = "2")]
+    pub fresh: ::core::option::Option<bool>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditLine {
@@ -4575,7 +4594,8 @@ pub mod control_client {
                 .insert(GrpcMethod::new("waxwing.v1.Control", "ControlStatus"));
             self.inner.unary(req, path, codec).await
         }
-        /// Sends the local state of this member, in parts.
+        /// Sends the state in parts. If the copy of this member is not fresh, it sends that of another
+        /// member if it can.
         pub async fn backup_control(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupControlRequest>,
@@ -4810,7 +4830,8 @@ pub mod control_server {
             >
             + std::marker::Send
             + 'static;
-        /// Sends the local state of this member, in parts.
+        /// Sends the state in parts. If the copy of this member is not fresh, it sends that of another
+        /// member if it can.
         async fn backup_control(
             &self,
             request: tonic::Request<super::BackupControlRequest>,

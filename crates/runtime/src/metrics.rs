@@ -274,7 +274,7 @@ pub const TABLE: &[Metric] = {
             n::PROBE,
             Histogram,
             &["peer"],
-            "Seconds from publishing a probe to a peer until the peer confirmed it.",
+            "Seconds from publishing a probe to a peer until the peer confirmed it. A late probe has the value of `limits.confirm`.",
         ),
         row(n::LINK_UP, Gauge, &["peer"], "1 if the links to and from the peer are both up."),
         row(n::LINK_RTT, Gauge, &["peer"], "Round-trip time of the last ping, in seconds."),

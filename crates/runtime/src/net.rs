@@ -6,6 +6,7 @@
 //! network.
 
 mod accept;
+mod acknowledgements;
 mod datagrams;
 mod guarded;
 mod listener;
@@ -22,6 +23,7 @@ use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 
 pub use accept::AcceptLoop;
+pub use acknowledgements::AckWatch;
 pub use datagrams::{DatagramSocket, Datagrams};
 pub use guarded::{Guard, Guarded};
 pub use listener::{Accept, Listener};

@@ -140,6 +140,12 @@ problem_codes! {
     DISK_FULL = Warning "disk_full",
         "The disk of the data directory is full, so this node can't store namespaces, keys, leases or history.",
         "Add space to the disk, or delete other files. The node needs no restart.";
+    DISK_HUNG = Warning "disk_hung",
+        "A read or write of a file has not returned for 10 seconds. The message names the file, the log or the settings. Messages and presence continue, but the node may miss changes of keys, rules and certificates, and can't store history.",
+        "Check the volume and the kernel's log on its host. The node needs no restart.";
+    ADDRESS_SHARED = Warning "address_shared",
+        "This node has guessed its address for clients, and another node has the same one, as in containers on several hosts. Clients then can't move to it when a node drains.",
+        "Set `advertise.grpc` on each node.";
     SEEDS_UNREACHABLE = Warning "seeds_unreachable",
         "This node is alone, and none of its seeds answers.",
         "Look at the hosts of the seeds: do they run, with the same cluster name and secret, and does UDP reach their peer addresses?";

@@ -18,6 +18,7 @@ use waxwing_replicator::PresenceReport;
 use waxwing_rights::cluster::MissingRules;
 use waxwing_rights::key::KeyHash;
 use waxwing_router::{HistoryReport, RouterReport};
+use waxwing_runtime::files::{self, RunningCall};
 use waxwing_runtime::problem_codes::SEEDS_UNREACHABLE;
 use waxwing_runtime::supervise::{NamespaceLoad, Pauses, TaskReport};
 
@@ -32,6 +33,8 @@ pub struct NodeInputs {
     pub version: String,
     pub allow_plaintext: bool,
     pub allow_anonymous: bool,
+    /// Whether the node has chosen its address for clients by itself.
+    pub is_grpc_guessed: bool,
     /// Expected number of nodes. 0 if not configured.
     pub expect: usize,
     pub memory_budget: Option<u64>,
@@ -50,7 +53,8 @@ impl NodeInputs {
             cluster: config.cluster.name.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             allow_plaintext: config.security.allow_plaintext,
-            allow_anonymous: config.security.allow_anonymous,
+            allow_anonymous: config.security.is_anonymous(),
+            is_grpc_guessed: config.advertise.is_grpc_guessed,
             expect: config.cluster.expect,
             memory_budget: config.memory_budget,
             app_file: app_file.map(|name| name.to_string_lossy().into_owned()),
@@ -110,6 +114,8 @@ pub(super) struct StatusInputs {
     pub process: ProcessInputs,
     /// `None` without a data directory.
     pub disk: Option<DiskInputs>,
+    /// The file call that has run longest.
+    pub file_call: Option<RunningCall>,
     /// `None` without TLS.
     pub certificate: Option<CertificateInputs>,
     /// Expiry of the certificate for browsers, in seconds since 1970. `None` without one.
@@ -157,8 +163,10 @@ impl DiskInputs {
     /// The free space that the store of Raft needs for a change.
     const WRITE_BYTES: f64 = 65_536.0;
 
-    pub(super) fn of(data_dir: &Path) -> Option<Self> {
-        let disk = statvfs(data_dir).ok()?;
+    #[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
+    pub(super) async fn of(data_dir: &Path) -> Option<Self> {
+        let dir = data_dir.to_owned();
+        let disk = files::call(data_dir, move || statvfs(&dir)).await.ok()?;
         let bytes = |blocks| blocks as f64 * disk.fragment_size() as f64;
         Some(Self { free: bytes(disk.blocks_available()), size: bytes(disk.blocks()) })
     }

@@ -118,6 +118,8 @@ struct StatusInner {
     started_at: SystemTime,
     problems: Mutex<ProblemLog>,
     reload_faults: Mutex<Faults>,
+    /// The latest sample of the data directory.
+    disk: Mutex<Option<DiskInputs>>,
     refused_commands: Mutex<redis::RefusedCommands>,
     probes: probe::ProbeCounter,
     published_by_http: AtomicU64,
@@ -145,6 +147,7 @@ impl StatusHandle {
             started_at,
             problems,
             reload_faults: Mutex::default(),
+            disk: Mutex::default(),
             refused_commands: Mutex::default(),
             probes,
             published_by_http,
@@ -227,6 +230,14 @@ impl StatusHandle {
         let sample = self.sample(&inputs);
         self.shared.samples.lock().add(sample);
         self.shared.watched_namespaces.forget_old(inputs.now);
+    }
+
+    /// Reads the free space of the data directory. It does not return while the volume hangs.
+    async fn sample_disk(&self) {
+        if let Some(data_dir) = self.shared.deps.control.data_dir() {
+            let disk = DiskInputs::of(data_dir).await;
+            *self.shared.disk.lock() = disk;
+        }
     }
 
     fn probes(&self) -> &probe::ProbeCounter {
@@ -312,7 +323,8 @@ impl StatusHandle {
             pauses: deps.supervisor.pauses(),
             fatal: deps.supervisor.fatal(),
             process: latest.map_or_else(process, |latest| latest.process),
-            disk: latest.map_or_else(|| DiskInputs::of(deps.control.data_dir()?), |it| it.disk),
+            disk: *self.shared.disk.lock(),
+            file_call: waxwing_runtime::files::oldest_call(),
             certificate: deps.tls.as_ref().map(|tls| CertificateInputs {
                 not_after: tls.material().not_after(),
                 authority_not_after: tls.material().authority_not_after(),

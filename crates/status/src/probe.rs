@@ -1,8 +1,9 @@
-//! The task `probe`, which has three duties every few seconds:
+//! The task `probe`, which has four duties every few seconds:
 //!
 //! 1. It maintains the metrics exporter, whose samples would pile up between two scrapes.
 //! 2. It observes the status, so that an operator later sees when a problem began.
-//! 3. It measures how long a message takes to each peer and back.
+//! 3. It samples the free space of the disk.
+//! 4. It measures how long a message takes to each peer and back.
 //!
 //! A probe is a small message that the peer confirms. That tests the complete path: the outgoing
 //! link, the peer's subscriber registry and the incoming link.
@@ -15,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use waxwing_base::types::{Namespace, NodeName, Topic};
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::Messages;
@@ -76,19 +77,23 @@ impl Probe {
                 return;
             }
         };
-        let mut interval = self.deps.clock.ticks(INTERVAL);
-        loop {
-            tokio::select! {
-                () = shutdown.cancelled() => return,
-                _ = interval.tick() => {}
+        let (mut probes, mut samples) =
+            (self.deps.clock.ticks(INTERVAL), self.deps.clock.ticks(INTERVAL));
+        let probe = async {
+            loop {
+                probes.tick().await;
+                self.deps.exporter.upkeep();
+                self.deps.status.observe();
+                self.probe_all(&topic).await;
             }
-            self.deps.exporter.upkeep();
-            self.deps.status.observe();
-            tokio::select! {
-                () = shutdown.cancelled() => return,
-                () = self.probe_all(&topic) => {}
+        };
+        let sample = async {
+            loop {
+                samples.tick().await;
+                self.deps.status.sample_disk().await;
             }
-        }
+        };
+        shutdown.run_until_cancelled(join(sample, probe)).await;
     }
 
     /// Sends one probe to each live peer and waits until all have answered or `limits.confirm` has
@@ -119,11 +124,17 @@ impl Probe {
                 return;
             }
         };
-        match published.trace.iter().find(|trace| trace.node == *peer).and_then(|trace| trace.took)
-        {
-            Some(took) => metrics::histogram!(names::PROBE, "peer" => peer.to_string())
-                .record(took.as_secs_f64()),
-            None => log::debug!(%peer, "a probe was not answered in time"),
+        let trace = published.trace.iter().find(|trace| trace.node == *peer);
+        let took = trace.and_then(|trace| trace.took).or_else(|| {
+            log::debug!(%peer, "a probe was not answered in time");
+            // A peer without a link has other problems and alerts.
+            let limit =
+                self.deps.status.shared.deps.limits.get().confirm + self.deps.membership.margin();
+            self.deps.router.is_linked(peer).then_some(limit)
+        });
+        if let Some(took) = took {
+            metrics::histogram!(names::PROBE, "peer" => peer.to_string())
+                .record(took.as_secs_f64());
         }
     }
 

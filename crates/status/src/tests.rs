@@ -2,6 +2,7 @@
 
 mod causes;
 mod database;
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod hints;
 
 use std::collections::BTreeSet;
@@ -79,6 +80,7 @@ fn healthy() -> StatusInputs {
             version: "1.2.3".into(),
             allow_plaintext: false,
             allow_anonymous: false,
+            is_grpc_guessed: false,
             expect: 3,
             app_file: None,
             development_token: None,
@@ -97,6 +99,7 @@ fn healthy() -> StatusInputs {
         membership_problems: Vec::new(),
         lost: Vec::new(),
         disk: None,
+        file_call: None,
         router: RouterReport::default(),
         history: HistoryReport::default(),
         presence: PresenceReport::default(),

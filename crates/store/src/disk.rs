@@ -15,8 +15,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use redb::backends::FileBackend;
 use redb::{Database, Error, ReadableDatabase as _, TableDefinition, TableError};
-use waxwing_base::injected_bugs;
-use waxwing_runtime::log;
+use waxwing_runtime::{files, log};
 
 use crate::{Changes, Key, Store};
 
@@ -45,6 +44,7 @@ struct Disk {
 }
 
 impl DiskStore {
+    #[expect(clippy::disallowed_methods, reason = "runs at the start")]
     pub fn new(dir: &Path) -> Self {
         Self(Arc::new(Disk {
             dir: dir.into(),
@@ -55,19 +55,17 @@ impl DiskStore {
         }))
     }
 
-    /// Runs on a thread that may block. The simulation runs it in place, to repeat exactly.
+    /// Runs on a thread that may block.
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Disk) -> Result<T, String> + Send + 'static,
     ) -> Result<T, String> {
-        if injected_bugs::is_simulated() {
-            return work(&self.0);
-        }
         let disk = self.0.clone();
-        tokio::task::spawn_blocking(move || work(&disk)).await.map_err(|it| it.to_string())?
+        files::call(&self.0.dir.join(FILE), move || work(&disk)).await
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "`DiskStore::run` calls these methods")]
 impl Disk {
     fn open(&self) -> Result<Database, Error> {
         let (path, new) = (self.dir.join(FILE), self.dir.join(NEW_FILE));
@@ -154,6 +152,7 @@ fn write(database: &Database, changes: &Changes) -> Result<(), Error> {
 
 #[async_trait]
 impl Store for DiskStore {
+    #[expect(clippy::disallowed_methods, reason = "runs in `DiskStore::run`")]
     async fn read(&self, keys: Range<Key>) -> Result<Vec<(Key, Vec<u8>)>, String> {
         self.run(move |disk| match disk.dir.join(FILE).try_exists() {
             Ok(false) => Ok(Vec::new()),
@@ -162,6 +161,7 @@ impl Store for DiskStore {
         .await
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs in `DiskStore::run`")]
     async fn write(&self, changes: Arc<Changes>) -> Result<(), String> {
         self.run(move |disk| {
             disk.with(|database| write(database, &changes)).inspect_err(|_| {
@@ -176,6 +176,7 @@ impl Store for DiskStore {
         self.0.is_behind.load(Ordering::Relaxed)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "runs in `DiskStore::run`")]
     async fn set_caught_up(&self) {
         if self.0.is_behind.swap(false, Ordering::Relaxed) {
             // If the file stays, the next start reports a needless loss.
@@ -189,11 +190,12 @@ impl Store for DiskStore {
 
     fn close(&self) {
         // A disk that hangs must not keep the node from ending.
-        if let Some(mut open) = self.0.open.try_lock() {
-            *open = None;
+        if let Some(open) = self.0.open.try_lock().and_then(|mut open| open.take()) {
+            files::close(&self.0.dir.join(FILE), open);
         }
     }
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests;

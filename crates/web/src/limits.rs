@@ -271,6 +271,7 @@ fn rates(limits: &Limits) -> [Rate; 3] {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests {
     use std::net::IpAddr;
     use std::sync::Arc;

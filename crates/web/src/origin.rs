@@ -234,6 +234,7 @@ pub(super) fn preflight(request: &HeaderMap) -> Response {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests {
     use axum::http::{HeaderMap, HeaderValue, header};
     use waxwing_config::web::AllowedOrigin;

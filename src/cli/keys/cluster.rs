@@ -10,7 +10,7 @@ use waxwing_rights::raw::RawRights;
 use super::{CreateArgs, Listed, expiry, print_key};
 use crate::cli::Globals;
 use crate::cli::control::client::{Control, PAGE_LEN};
-use crate::cli::control::{use_of_state, warn_if_not_on_disk};
+use crate::cli::control::{use_of_state, warn_if_not_on_disk, warn_if_outdated};
 use crate::cli::output::print_notice;
 
 /// The variable that sets the access file of a node.
@@ -72,6 +72,9 @@ pub(super) async fn list(globals: &Globals) -> anyhow::Result<Vec<Listed>> {
         let namespace = namespace.unwrap_or_default().to_owned();
         let request = v1::ListKeysRequest { namespace, page_size: PAGE_LEN, page_token };
         let page = control.call("list keys", control.client().list_keys(request)).await?;
+        if keys.is_empty() {
+            warn_if_outdated(page.fresh, globals);
+        }
         keys.extend(page.keys.into_iter().map(listed));
         page_token = page.next_page_token;
         if page_token.is_empty() {

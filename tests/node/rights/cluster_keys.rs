@@ -174,7 +174,10 @@ async fn restored_backup_contains_keys_and_namespaces() {
     for invalid in ["empty", "truncated"] {
         let parts = match invalid {
             "empty" => Vec::new(),
-            _ => vec![v1::BackupPart { data: backup[0].data.slice(..backup[0].data.len() / 2) }],
+            _ => vec![v1::BackupPart {
+                data: backup[0].data.slice(..backup[0].data.len() / 2),
+                fresh: None,
+            }],
         };
         let answer = at_z.restore_control(tokio_stream::iter(parts)).await;
         assert_eq!(error_of(answer), (Code::InvalidArgument, "bad_backup".to_owned()));

@@ -7,6 +7,7 @@ use cluster_tests::browser::Browser;
 use cluster_tests::caller::{Action, ActionResult, Caller};
 use cluster_tests::grpc::{Session, code};
 use cluster_tests::in_process::{Cluster, connect};
+use cluster_tests::wait::until;
 use cluster_tests::websocket::UPGRADE;
 use serde_json::json;
 use tokio::net::UdpSocket;
@@ -165,8 +166,11 @@ async fn new_node_without_quorum_refuses_until_repaired() {
     }
     assert_eq!(setup.admin.http(&new, "GET", "/v1/topics/t/presence", "").await.0, 503);
     let mut control = ControlClient::new(setup.admin.service(&new).await);
-    let group = control.control_status(v1::ControlStatusRequest::default()).await.unwrap();
-    assert!(group.get_ref().problem.contains("waits for its copy"), "{group:?}");
+    until("the status names the lost quorum", async || {
+        let group = control.control_status(v1::ControlStatusRequest::default()).await.unwrap();
+        group.get_ref().problem.contains("has lost its quorum")
+    })
+    .await;
     // The Rust client continues with the next address.
     let addresses = [&new, &setup.cluster.node("b")].map(|node| node.bound().grpc.to_string());
     let mut options = Options::new(addresses);

@@ -10,12 +10,12 @@ use crate::workspace::root;
 /// `cargo check --workspace --all-targets` on macOS, or find the name in nix's documentation for it.
 const PORTABLE_IN_NIX: &str = "self sys \
     errno Errno \
-    fcntl Flock FlockArg \
+    fcntl AT_FDCWD AtFlags Flock FlockArg \
     resource Resource UsageWho getrlimit getrusage setrlimit \
     signal Signal SIGHUP kill killpg \
     statvfs \
     time ClockId CLOCK_THREAD_CPUTIME_ID TimeValLike clock_gettime \
-    unistd Pid Uid User geteuid gethostname";
+    unistd AccessFlags Pid Uid User faccessat geteuid gethostname";
 
 /// Parts of names that macOS lacks: in the standard library, Tokio and socket2, and constants of nix.
 /// The workspace calls the system through these crates, so it names neither libc nor rustix.

@@ -74,7 +74,15 @@ pub(super) async fn get_namespace(
     request: Request<GetNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
     RequestContext::require_observe(&request)?.check_namespace(&request.get_ref().name)?;
-    info_of(deps, &request.into_inner().name)
+    let is_fresh = deps.control.is_fresh().await;
+    match info_of(deps, &request.into_inner().name) {
+        Ok(info) => Ok(info.map(|info| NamespaceInfo { fresh: Some(is_fresh), ..info })),
+        Err(missing) if is_fresh => Err(missing),
+        Err(missing) => {
+            let text = format!("{}; the state of this node may be outdated", missing.message());
+            Err(Status::with_metadata(missing.code(), text, missing.metadata().clone()))
+        }
+    }
 }
 
 pub(super) async fn list_namespaces(
@@ -88,6 +96,7 @@ pub(super) async fn list_namespaces(
     if page_size == 0 {
         page = page.for_client(&metadata);
     }
+    let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();
     let state = deps.control.state();
     let authenticator = deps.broker.authenticator();
@@ -97,7 +106,7 @@ pub(super) async fn list_namespaces(
         let is_overridden = authenticator.overrides_namespace(name);
         (name, namespace_info(&state, name, entry, is_overridden))
     }));
-    Ok(Response::new(ListNamespacesResponse { namespaces, applied, next_page_token }))
+    Ok(Response::new(ListNamespacesResponse { namespaces, applied, next_page_token, fresh }))
 }
 
 pub(super) async fn create_key(
@@ -173,6 +182,7 @@ pub(super) async fn list_keys(
     if page_size == 0 {
         page = page.for_client(&metadata);
     }
+    let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();
     let state = deps.control.state();
     let is_selected =
@@ -181,7 +191,7 @@ pub(super) async fn list_keys(
     let rest = state.keys_after(page.after_text()?).filter(|(_, entry)| is_selected(entry));
     let Page { items: keys, next_page_token } = page
         .fill(rest.map(|(id, entry)| (id, key_info(id, entry, authenticator.has_file_key(id)))));
-    Ok(Response::new(ListKeysResponse { keys, applied, next_page_token }))
+    Ok(Response::new(ListKeysResponse { keys, applied, next_page_token, fresh }))
 }
 
 /// Makes one change, and waits for its result.

@@ -71,7 +71,16 @@ pub(super) fn namespace_info(
     let (quota, revision) = (Some(quota(&entry.quota)), entry.revision);
     let rules = state.stored_rules(name).unwrap_or_default().rules();
     let rules = rules.into_iter().map(topic_rule).collect();
-    v1::NamespaceInfo { name: name.to_owned(), quota, revision, keys, leases, rules, overridden }
+    v1::NamespaceInfo {
+        name: name.to_owned(),
+        quota,
+        revision,
+        keys,
+        leases,
+        rules,
+        overridden,
+        fresh: None,
+    }
 }
 
 fn topic_rule(rule: RawTopicRule) -> v1::TopicRule {

@@ -87,6 +87,7 @@ pub(super) async fn control_status(
         members,
         problem: problem.unwrap_or_default(),
         written: deps.control.read(ControlState::is_written),
+        fresh: Some(group.as_ref().is_some_and(|group| group.is_fresh)),
         ..ControlStatusResponse::default()
     };
     if let Some(group) = group {
@@ -108,11 +109,12 @@ pub(super) async fn list_audit(
         0 => AUDIT_LEN,
         limit => limit as usize,
     };
+    let fresh = Some(deps.control.is_fresh().await);
     let lines = deps.control.read(|state| {
         let skipped = state.audit().count().saturating_sub(limit);
         state.audit().skip(skipped).map(audit_line).collect()
     });
-    Ok(Response::new(ListAuditResponse { lines }))
+    Ok(Response::new(ListAuditResponse { lines, fresh }))
 }
 
 pub(super) async fn backup_control(
@@ -121,17 +123,16 @@ pub(super) async fn backup_control(
 ) -> Result<Response<ResponseStream<BackupPart>>, Status> {
     RequestContext::require_admin(&request)?;
     let permit = permit(bulk)?;
-    let state = deps.control.state();
-    if state.group().is_none() {
+    if deps.control.read(ControlState::group).is_none() {
         let nothing = "this node has no Raft group yet, so there is nothing to back up";
         return Err(status(Code::FailedPrecondition, "no_group", nothing));
     }
-    let sealed = run_blocking(move || state.to_snapshot()).await?;
-    let sealed = sealed.map_err(|error| Status::internal(error.to_string()))?;
-    let parts = tokio_stream::iter(parts(sealed.into())).map(move |data| {
+    let backup = deps.control.backup().await.map_err(|it| Status::internal(it.to_string()))?;
+    let fresh = Some(backup.is_fresh);
+    let parts = tokio_stream::iter(parts(backup.bytes)).map(move |data| {
         // The stream holds the permit until it has sent the last part.
         let _ = &permit;
-        Ok(BackupPart { data })
+        Ok(BackupPart { data, fresh })
     });
     Ok(Response::new(Box::pin(parts)))
 }

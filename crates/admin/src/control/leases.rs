@@ -158,6 +158,7 @@ pub(super) async fn list_leases(
     let limit = if limit == 0 { LIST_LEN } else { limit };
     let page = PageRequest::new("leases", limit, &page_token)?.for_client(&metadata);
     let after = page.after_text()?;
+    let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();
     let (total, page) = deps.control.read(|state| {
         let all = || {
@@ -169,7 +170,7 @@ pub(super) async fn list_leases(
         (all().count() as u64, page.fill(rest))
     });
     let Page { items: leases, next_page_token } = page;
-    Ok(Response::new(ListLeasesResponse { leases, total, applied, next_page_token }))
+    Ok(Response::new(ListLeasesResponse { leases, total, applied, next_page_token, fresh }))
 }
 
 pub(super) async fn watch_leases(

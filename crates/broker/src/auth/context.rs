@@ -149,10 +149,17 @@ impl AuthContext {
 
     /// Whether there is any lease that the client may hold.
     pub fn may_lease_any(&self) -> Result<(), BrokerError> {
+        self.has_any(Right::Lease)
+    }
+
+    /// Whether there is any topic that the client may subscribe to.
+    pub fn may_subscribe_any(&self) -> Result<(), BrokerError> {
+        self.has_any(Right::Subscribe)
+    }
+
+    fn has_any(&self, right: Right) -> Result<(), BrokerError> {
         match &self.grant {
-            Some(grant) if !grant.rules.has_any(Right::Lease) => {
-                Err(BrokerError::Forbidden(Right::Lease))
-            }
+            Some(grant) if !grant.rules.has_any(right) => Err(BrokerError::Forbidden(right)),
             _ => Ok(()),
         }
     }

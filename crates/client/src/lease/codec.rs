@@ -55,6 +55,8 @@ pub(super) struct Calls {
     last: Mutex<Option<(String, Channel)>>,
     /// For `Leases::last_error_code`.
     pub(super) error_code: Mutex<Option<String>>,
+    /// For `Leases::is_last_list_fresh`.
+    pub(super) is_list_fresh: Mutex<Option<bool>>,
 }
 
 pub(super) enum AcquireReply {
@@ -74,6 +76,7 @@ impl Calls {
             clock,
             last: Mutex::default(),
             error_code: Mutex::default(),
+            is_list_fresh: Mutex::default(),
         }
     }
 
@@ -190,6 +193,10 @@ impl Calls {
             let leases = answer.leases.into_iter().map(LeaseEntry::from);
             list.leases.extend(leases.take(left as usize));
             list.total = answer.total;
+            let mut is_fresh = self.is_list_fresh.lock();
+            if page_token.is_empty() || *is_fresh != Some(false) {
+                *is_fresh = answer.fresh;
+            }
             page_token = answer.next_page_token;
             if page_token.is_empty() || list.leases.len() as u32 == limit {
                 return Ok(list);
@@ -210,7 +217,7 @@ impl Calls {
                 async move { client.watch_leases(self.request(request)).await }
             })
             .await?;
-        Ok(Changes(stream))
+        Ok(Changes { stream, is_fresh: None })
     }
 
     async fn call_as_holder<T, F>(
@@ -285,13 +292,17 @@ struct Proof {
 
 /// Lease changes from one node.
 #[derive(Debug)]
-pub(super) struct Changes(Streaming<v1::LeaseEvent>);
+pub(super) struct Changes {
+    stream: Streaming<v1::LeaseEvent>,
+    /// As the node has reported it with `Current`.
+    pub(super) is_fresh: Option<bool>,
+}
 
 impl Changes {
     /// Returns `Ok(None)` if the stream has ended and can be opened again.
     pub(super) async fn next(&mut self) -> Result<Option<LeaseChange>, LeaseError> {
         loop {
-            let event = match self.0.message().await {
+            let event = match self.stream.message().await {
                 Ok(Some(event)) => event,
                 Ok(None) => return Ok(None),
                 Err(status) => {
@@ -301,6 +312,7 @@ impl Changes {
                     };
                 }
             };
+            self.is_fresh = event.fresh.or(self.is_fresh);
             return Ok(Some(match event.kind {
                 Some(v1::lease_event::Kind::Held(info)) => LeaseChange::Held(info.into()),
                 Some(v1::lease_event::Kind::Free(name)) => LeaseChange::Free(name),

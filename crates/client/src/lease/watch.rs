@@ -55,6 +55,9 @@ impl LeaseWatch {
             };
             match stream.next().await? {
                 Some(change) => {
+                    if change == LeaseChange::Current {
+                        *self.calls.is_list_fresh.lock() = stream.is_fresh;
+                    }
                     self.pause.reset();
                     self.must_pause = false;
                     self.known.take(change);

@@ -4,6 +4,8 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::sync::Arc;
 
+use nix::fcntl::{AT_FDCWD, AtFlags};
+use nix::unistd::{AccessFlags, faccessat};
 use waxwing_base::app::NODE_NAME;
 use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::{Derivation, InvalidValue, Material, Part, Pems, WebMaterial, today};
@@ -220,7 +222,7 @@ impl Loading {
             Ok(metadata) if !metadata.is_dir() => {
                 Some(format!("{shown} is not a directory; choose another path"))
             }
-            Ok(_) => probe_writing(dir).err().map(|error| {
+            Ok(_) => check_writable(dir).err().map(|error| {
                 format!(
                     "{shown} can't be written: {}; make it writable for the user that runs waxwing",
                     reason(&error)
@@ -232,7 +234,7 @@ impl Loading {
                     Some(parent) => parent,
                     None => Path::new("/"),
                 };
-                (!parent.is_dir())
+                (!parent.is_dir() || check_writable(parent).is_err())
                     .then(|| format!("{shown} does not exist; create it: mkdir -p {shown}"))
             }
             Err(error) => {
@@ -275,8 +277,6 @@ fn issue(
         .issue(&cluster.name, &node.name)
 }
 
-fn probe_writing(dir: &Path) -> std::io::Result<()> {
-    let probe = dir.join(format!(".waxwing-probe-{}", std::process::id()));
-    std::fs::write(&probe, b"")?;
-    std::fs::remove_file(&probe)
+fn check_writable(dir: &Path) -> std::io::Result<()> {
+    Ok(faccessat(AT_FDCWD, dir, AccessFlags::W_OK | AccessFlags::X_OK, AtFlags::AT_EACCESS)?)
 }

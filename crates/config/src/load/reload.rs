@@ -6,7 +6,7 @@ use waxwing_rights::AccessPolicy;
 
 use super::{Loaded, Loading};
 use crate::keys::{self, KEYS};
-use crate::{Config, Faults, Limits, Secret, TlsConfig, WebConfig};
+use crate::{Config, Faults, Host, Limits, Secret, TlsConfig, WebConfig};
 
 /// The settings that a reload applies. All others need a restart.
 #[derive(Debug, Clone)]
@@ -45,7 +45,9 @@ impl Config {
 
     /// Reads the same sources again, with the current content of the file.
     pub fn reload(&self) -> Result<Reloaded, Faults> {
-        let Loaded { config: mut new, origins, .. } = Self::load(self.sources.clone())?;
+        // A data directory that hangs must not delay the revocation of a key.
+        let loading = super::read(&self.sources, &Host::detect());
+        let Loaded { config: mut new, origins, .. } = loading.finish(self.sources.clone())?;
         if new.cluster.expect_file.is_some() {
             // The node follows that file by itself.
             new.cluster.expect = self.cluster.expect;

@@ -73,6 +73,10 @@ pub(super) enum RpcRequest {
     IsHeld(LeaseKey),
     /// Requests the last committed index, from a leader with a quorum. Since version 0.6.0.
     CommitIndex,
+    /// Requests a part of a backup, from a member with a fresh copy. Since version 0.7.0.
+    Backup {
+        offset: u64,
+    },
 }
 
 impl RpcRequest {
@@ -88,7 +92,8 @@ impl RpcRequest {
             | Self::Remember(_)
             | Self::HasLeader
             | Self::IsHeld(_)
-            | Self::CommitIndex => 1,
+            | Self::CommitIndex
+            | Self::Backup { .. } => 1,
         }
     }
 }
@@ -118,6 +123,7 @@ pub(super) enum Reply {
     HasLeader(bool),
     IsHeld(OtherLeases),
     CommitIndex(Option<u64>),
+    Backup(Option<Vec<u8>>),
 }
 
 /// What a group that grants no leases tells the group that does.

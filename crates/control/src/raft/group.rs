@@ -86,6 +86,8 @@ pub(super) struct GroupInner {
     pub(super) confirmed_at: Mutex<Option<Time>>,
     /// A snapshot that arrives in parts. There is only one at a time.
     pub(super) incoming: Mutex<Option<Incoming>>,
+    /// The backups that other members read in parts.
+    pub(super) outgoing: Mutex<BTreeMap<RaftId, bytes::Bytes>>,
 }
 
 pub(super) struct Incoming {
@@ -176,6 +178,7 @@ impl Group {
                     started: clock.now(),
                     confirmed_at: Mutex::default(),
                     incoming,
+                    outgoing: Mutex::default(),
                 }),
             })
         })

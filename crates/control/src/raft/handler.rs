@@ -139,6 +139,9 @@ impl Group {
                 })))
             }
             RpcRequest::CommitIndex => Ok(Reply::CommitIndex(self.commit_index().await)),
+            RpcRequest::Backup { offset } => {
+                Ok(Reply::Backup(self.backup_part(from, offset).await))
+            }
             RpcRequest::Recall => Ok(Reply::Recalled(network.memory.of(from))),
         }
     }

@@ -19,6 +19,7 @@ mod machine;
 mod recent;
 mod records;
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,25 +55,50 @@ pub struct Store {
 
 impl Store {
     /// Opens the file, or creates it if it is missing. `new_id` is a random id for a new store.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "runs at the start, or in `files::call_in_place`"
+    )]
     pub fn open(path: &Path, cluster: &ClusterName, new_id: RaftId) -> Result<Self, StoreError> {
         let is_new = !path.try_exists().is_ok_and(|exists| exists);
         if is_new {
             Self::create_file(path, cluster, new_id)?;
         }
-        let disk = Disk::open(path)?;
-        // The file got its name only when it was complete. So an empty one has lost its content.
-        let empty =
-            || StoreError::Corrupt { path: path.to_owned(), what: "it is empty".to_owned() };
-        let mut store =
-            Self::load(&disk, cluster)?.ok_or_else(empty)?.reset_if_incomplete(new_id)?;
+        let mut store = Self::load_existing(&Disk::open(path)?, cluster, new_id)?;
         if is_new {
             store.contents.durable_progress = None;
         }
         Ok(store)
     }
 
+    /// Returns the error that `open` would return, but takes no lock and changes no file.
+    #[expect(clippy::disallowed_methods, reason = "no node calls it")]
+    pub fn check(path: &Path, cluster: &ClusterName) -> Result<(), StoreError> {
+        if !path.try_exists().is_ok_and(|exists| exists) {
+            return Ok(());
+        }
+        // A node that writes to the file has checked it at its start.
+        let Some(copy) = Disk::open_copy(path)? else { return Ok(()) };
+        Self::load_existing(&copy, cluster, 0).map(drop)
+    }
+
+    fn load_existing(
+        disk: &Disk,
+        cluster: &ClusterName,
+        new_id: RaftId,
+    ) -> Result<Self, StoreError> {
+        // The file got its name only when it was complete. So an empty one has lost its content.
+        let empty =
+            || StoreError::Corrupt { path: disk.path().to_owned(), what: "it is empty".to_owned() };
+        Self::load(disk, cluster)?.ok_or_else(empty)?.reset_if_incomplete(new_id)
+    }
+
     /// Creates the file under another name, and renames it when it is complete. redb cannot read a
     /// file if the power failed while it was created.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "runs at the start, or in `files::call_in_place`"
+    )]
     fn create_file(path: &Path, cluster: &ClusterName, new_id: RaftId) -> Result<(), StoreError> {
         let failed =
             |error: io::Error| StoreError::Open { path: path.to_owned(), why: error.to_string() };

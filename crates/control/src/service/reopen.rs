@@ -2,8 +2,6 @@
 
 use std::sync::atomic::Ordering;
 
-use waxwing_runtime::supervise::blocking;
-
 use super::super::raft::store::Store;
 use super::{ControlInner, open_store, opened, random_u64};
 
@@ -45,8 +43,8 @@ impl ControlInner {
         if self.is_durable() {
             // redb never writes again to a database that has failed. The file can be open only
             // once, so the old handle is dropped first.
-            blocking(|| *store = None);
-            *store = Some(blocking(|| open_store(&self.config))?);
+            *store = None;
+            *store = Some(self.write_store(|| open_store(&self.config))?);
             let store = opened(&mut store)?;
             self.current.write().set(store.identity().raft_id, None);
             self.resume(store).await?;

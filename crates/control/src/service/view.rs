@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use waxwing_base::types::Time;
 use waxwing_membership::{Member, MemberState};
@@ -15,6 +16,9 @@ use super::super::model::{AccessChange, ControlState, LeaseKey};
 use super::super::raft::types::RaftId;
 use super::cluster_view::owners;
 use super::{ChangeCursor, ControlHandle};
+
+/// Short, because a read of an outdated copy must still succeed in time.
+const CONFIRM_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// A member of the Raft group, or of the cluster only.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -105,6 +109,14 @@ impl ControlHandle {
     /// When a leader with a quorum last confirmed that this node's copy lacks nothing.
     pub fn confirmed_at(&self) -> Option<Time> {
         self.shared.group()?.confirmed_at()
+    }
+
+    /// Whether a leader with a quorum has recently confirmed that this node's copy lacks nothing.
+    /// Waits a moment for the confirmation of a new leader. Read the state after this call.
+    pub async fn is_fresh(&self) -> bool {
+        let Some(group) = self.shared.group() else { return false };
+        let limit = CONFIRM_TIME_MAX + self.shared.cluster_view.margin();
+        group.is_fresh() || tokio::time::timeout(limit, group.confirm_copy()).await == Ok(true)
     }
 
     /// Whether this member follows a leader with a majority of live voters, as far as it can know.

@@ -22,7 +22,7 @@ impl Observation {
 }
 
 impl View {
-    fn observation_of(&self, name: &NodeName) -> Option<&Observation> {
+    pub(super) fn observation_of(&self, name: &NodeName) -> Option<&Observation> {
         self.observations.get(name)?.get(&self.holders.get(name)?.key)
     }
 

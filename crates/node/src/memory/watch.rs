@@ -98,6 +98,7 @@ fn close_slow_clients(parts: &Parts, budget: Budget) -> bool {
 
 /// The statistics of the process's control group, if that has a limit. Version 2 of cgroup counts
 /// the buffers of sockets against it.
+#[expect(clippy::disallowed_methods, reason = "the kernel answers without a disk")]
 fn group_statistics() -> Option<PathBuf> {
     let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
     let group = groups.lines().find_map(|line| line.strip_prefix("0::/"))?;
@@ -106,6 +107,7 @@ fn group_statistics() -> Option<PathBuf> {
 }
 
 /// The number in the line that begins with `label`, or 0.
+#[expect(clippy::disallowed_methods, reason = "the kernel answers without a disk")]
 fn number_in(file: &Path, label: &str) -> u64 {
     let text = fs::read_to_string(file).unwrap_or_default();
     let rest = text.lines().find_map(|line| line.strip_prefix(label));

@@ -34,6 +34,7 @@ impl ProcessUsage {
 /// `metrics_process` reports nothing without a free file descriptor. This code still reports their
 /// number and their limit, which an operator needs then.
 #[cfg(target_os = "linux")]
+#[expect(clippy::disallowed_methods, reason = "the kernel answers without a disk")]
 mod linux {
     use std::fs;
     use std::sync::LazyLock;

@@ -1,4 +1,4 @@
-//! Runs work that waits for the disk or takes long, without delaying other tasks.
+//! Runs work that takes long, without delaying other tasks.
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 use waxwing_base::slices::SLICE;

@@ -56,7 +56,7 @@ impl Io {
         Ok(Self::Tls(Box::new(TlsSocket { tcp, state: Mutex::new(state) })))
     }
 
-    fn tcp(&self) -> Option<&TcpStream> {
+    pub fn tcp(&self) -> Option<&TcpStream> {
         match self {
             Self::Plain(tcp) => Some(tcp),
             Self::Tls(tls) => Some(&tls.tcp),

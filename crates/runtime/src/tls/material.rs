@@ -3,11 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use rustls::client::Resumption;
+use rustls::client::{Resumption, verify_server_name};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
-use rustls::server::WebPkiClientVerifier;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
@@ -58,6 +58,7 @@ pub struct Material {
     fronts: [Arc<ServerConfig>; Front::ALL.len()],
     peers: Option<Peers>,
     pub(super) own: Arc<SingleCertAndKey>,
+    leaf: Option<CertificateDer<'static>>,
     requires_client_cert: bool,
     not_after: i64,
     authority_not_after: Option<i64>,
@@ -87,6 +88,13 @@ impl Material {
 
     pub(super) fn front(&self, front: Front) -> Arc<ServerConfig> {
         self.fronts[front as usize].clone()
+    }
+
+    /// Whether the node's certificate is valid for this name or IP address.
+    pub fn has_host(&self, host: &str) -> bool {
+        let leaf = self.leaf.as_ref().and_then(|leaf| ParsedCertificate::try_from(leaf).ok());
+        let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok();
+        leaf.zip(name).is_some_and(|(leaf, name)| verify_server_name(&leaf, &name).is_ok())
     }
 
     /// Whether clients must present a certificate.
@@ -172,6 +180,7 @@ impl Validation {
             let accepted = nodes.would_accept(node, &chain, UnixTime::now());
             self.keep(Part::Cert, accepted.map_err(|error| peer::reason(&error)));
         }
+        let leaf = chain.first().cloned();
         let own = self.certified(chain, key, &provider);
         let fronts = own.as_ref().and_then(|own| {
             let fronts =
@@ -199,6 +208,7 @@ impl Validation {
                     fronts,
                     peers,
                     own,
+                    leaf,
                     requires_client_cert,
                     not_after,
                     authority_not_after: authority_not_after(pems, &certificates),

@@ -16,14 +16,14 @@ const NO_TLS: &str = "the application speaks http, not https";
 
 /// Reads the certificate authorities that the operating system trusts from their files. Cache the
 /// result.
+#[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
 pub async fn system_roots() -> Arc<RootCertStore> {
     let load = || {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         roots
     };
-    let roots = tokio::task::spawn_blocking(load).await;
-    Arc::new(roots.unwrap_or_else(|_| RootCertStore::empty()))
+    Arc::new(crate::files::call("the system's certificate authorities".as_ref(), load).await)
 }
 
 /// Performs the handshake with the server of this name, for HTTP/1.1.

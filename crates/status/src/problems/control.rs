@@ -17,6 +17,7 @@ const NO_GROUP_WITHIN: Duration = Duration::from_secs(10);
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(10);
 const EFFECT_WITHOUT_QUORUM: &str =
     "publish, subscribe and presence work; namespaces, keys and leases can't be changed";
+const START_VOTERS: &str = "start the missing voters: waxwing control status lists them; if they are lost for good, see \"Recover from a lost majority\" in docs/operations.md";
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let mut add = |code, message, hint: &str| {
@@ -50,11 +51,10 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         add(codes::CONTROL_STOPPED, message, &hint);
     } else if !group.quorum {
         let message = format!("Raft has no quorum: {EFFECT_WITHOUT_QUORUM}");
-        let hint = "start the missing voters: waxwing control status lists them; if they are lost for good, see \"Recover from a lost majority\" in docs/operations.md";
         let is_cut = |it: &Member| it.network.is_slow || it.network.is_unreachable;
         let network =
             "check the network to the members that are slow or unreachable: waxwing members";
-        let hint = if inputs.members.iter().any(is_cut) { network } else { hint };
+        let hint = if inputs.members.iter().any(is_cut) { network } else { START_VOTERS };
         let hint = if is_unconfirmed && others_have_leader { &own_hint } else { hint };
         add(codes::CONTROL_NO_QUORUM, message, hint);
     } else if let Some(problem) = group.voters_problem {
@@ -109,14 +109,27 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     }
 }
 
+/// Whether some peers are in a group, and a leader confirms none of their copies.
+fn has_lost_quorum(inputs: &StatusInputs) -> bool {
+    let groups = || inputs.members.live_peers().filter_map(|peer| peer.control?.group);
+    groups().next().is_some() && groups().all(|group| group.is_fresh == Some(false))
+}
+
 /// Why this node has no group, and what to do. `None` if that is normal.
 fn without_group(inputs: &StatusInputs) -> Option<(String, &'static str)> {
     let status = inputs.control.status;
+    let since = inputs.now.since(inputs.started);
+    let awaits_leader =
+        matches!(status, GroupStatus::Waiting(WaitReason::Rejoining | WaitReason::ToBeAdded));
+    if awaits_leader && since >= NO_GROUP_WITHIN && has_lost_quorum(inputs) {
+        let message = "this node can't join the Raft group, because that has lost its quorum";
+        let hint = "start the missing voters: waxwing control status on a member of the group lists them; if they are lost for good, or have restarted without their data, see \"Recover from a lost majority\" in docs/operations.md";
+        return Some((message.to_owned(), hint));
+    }
     if status == GroupStatus::Waiting(WaitReason::Rejoining) {
         let message = "this node deleted its control.redb, which was outdated, incomplete or copied, and is rejoining the Raft group";
         return Some((message.to_owned(), WAIT));
     }
-    let since = inputs.now.since(inputs.started);
     if inputs.me.state != MemberState::Ready || since < NO_GROUP_WITHIN {
         return None;
     }

@@ -43,7 +43,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             format!("this node has paused {count} times in a minute, for up to {seconds:.1} s");
         let me = place(&inputs.me);
         let hint = format!("check the CPU limit and the swap of {me}, or add a node");
-        all.push(problem(codes::PAUSES, "", message, hint));
+        all.push(problem(codes::PAUSES, inputs.me.name.as_str(), message, hint));
     }
     let slow = inputs.router.slow_mailboxes;
     if slow > 0 {

@@ -1,13 +1,18 @@
 //! Problems with this node itself.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use waxwing_membership::MemberState;
+use waxwing_runtime::files::RunningCall;
 use waxwing_runtime::supervise::TaskState;
 
 use super::place::place;
 use super::{DetectedProblem, WAIT, codes, problem};
 use crate::inputs::{DiskInputs, NotReady, StatusInputs};
+
+/// A file call that takes this long is a problem.
+const HUNG_AFTER: Duration = Duration::from_secs(10);
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let me = place(&inputs.me);
@@ -35,6 +40,20 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let hint = format!("add space to the disk of node.data_dir on {me}; no restart is needed");
         all.push(problem(codes::DISK_FULL, "", message, hint));
     }
+    if let Some(RunningCall { path, age }) =
+        inputs.file_call.as_ref().filter(|it| it.age >= HUNG_AFTER)
+    {
+        let message = format!(
+            "a disk of this node hangs: it has waited {} s for {}",
+            age.as_secs(),
+            path.display()
+        );
+        let hint = format!(
+            "check the volume and the kernel's log on {me}; messages and presence continue"
+        );
+        all.push(problem(codes::DISK_HUNG, inputs.me.name.as_str(), message, hint));
+    }
+    all.extend(shared_address(inputs));
     if inputs.node.insecure() {
         let missing = match (inputs.node.allow_plaintext, inputs.node.allow_anonymous) {
             (true, true) => "without TLS and without a key",
@@ -53,6 +72,20 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let hint = format!("look at the end of the log on {me}");
         all.push(problem(codes::TASK_FAILING, kind, message, hint));
     }
+}
+
+/// An address that an operator has set may be that of a load balancer.
+fn shared_address(inputs: &StatusInputs) -> Option<DetectedProblem> {
+    let address = Some(&inputs.me.addresses.grpc).filter(|_| inputs.node.is_grpc_guessed)?;
+    let other = &inputs.members.live_peers().find(|peer| peer.addresses.grpc == *address)?.name;
+    let message = format!(
+        "this node has guessed {address} as its address for clients, and {other} has it too"
+    );
+    let hint = format!(
+        "set advertise.grpc on {} to an address at which clients reach it",
+        place(&inputs.me)
+    );
+    Some(problem(codes::ADDRESS_SHARED, address, message, hint))
 }
 
 fn unready(inputs: &StatusInputs, reason: NotReady) -> DetectedProblem {

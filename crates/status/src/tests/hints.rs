@@ -6,20 +6,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use waxwing_broker::{AuthReport, UnreadKeys};
+use waxwing_config::Config;
 use waxwing_config::apps::read_apps;
 use waxwing_control::model::GroupId;
 use waxwing_control::raft::{GroupReport, VotersProblem};
 use waxwing_control::service::{GroupStatus, WaitReason};
 use waxwing_link::LinkState;
-use waxwing_membership::{Addresses, MemberState, Members};
+use waxwing_membership::{Addresses, ControlGroup, MemberState, Members, RaftMembership};
 use waxwing_rights::cluster::MissingRules;
 use waxwing_router::HistoryReport;
+use waxwing_runtime::files::RunningCall;
 use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
 use super::{database, healthy, load, lost, name, network, set_links, set_state, silence};
-use crate::inputs::{CertificateInputs, DiskInputs, StatusInputs};
+use crate::inputs::{CertificateInputs, DiskInputs, NodeInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
 /// The module `membership` reports these, and tests their hints.
@@ -65,6 +67,13 @@ fn in_group(change: impl FnOnce(&mut GroupReport)) -> Vec<DetectedProblem> {
 
 fn without_group(status: GroupStatus) -> Vec<DetectedProblem> {
     found(|inputs| (inputs.control.group, inputs.control.status) = (None, status))
+}
+
+fn with_shared_address(is_guessed: bool) -> Vec<DetectedProblem> {
+    found(|inputs| {
+        inputs.node.is_grpc_guessed = is_guessed;
+        inputs.me.addresses.grpc = "10.0.0.2:7400".to_owned();
+    })
 }
 
 fn with_auth(auth: AuthReport) -> Vec<DetectedProblem> {
@@ -175,6 +184,10 @@ fn all() -> Vec<DetectedProblem> {
         in_group(|group| (group.is_fresh, group.unconfirmed_for) = (false, Duration::MAX)),
         found(|inputs| inputs.disk = Some(DiskInputs { free: 0.0, size: 1e9 })),
         in_group(|group| group.voters_problem = Some(VotersProblem::ZoneMajority)),
+        found(|inputs| {
+            inputs.file_call = Some(RunningCall { path: "data".into(), age: Duration::MAX })
+        }),
+        with_shared_address(true),
         certificate(13),
         certificate(-1),
         with_auth(AuthReport::default()),
@@ -267,4 +280,32 @@ fn first_step_names_the_host() {
     set_state(&mut inputs, "c", MemberState::Down);
     let found = problems::find(&inputs);
     assert!(found.iter().any(|one| one.hint.starts_with("look at the host of node c")));
+}
+
+#[test]
+fn only_guessed_address_must_be_unique() {
+    assert_eq!([true, false].map(|it| with_shared_address(it).len()), [1, 0]);
+}
+
+#[test]
+fn node_with_keys_is_not_anonymous() {
+    let mut config = Config::for_test("a");
+    config.security.allow_anonymous = true;
+    assert!(NodeInputs::of(&config).insecure());
+    config.security.app_file = Some("waxwing.app.toml".into());
+    assert!(!NodeInputs::of(&config).insecure());
+}
+
+#[test]
+fn node_waits_only_for_existing_leader() {
+    for (is_fresh, expected) in [(Some(true), "wait"), (None, "wait"), (Some(false), "majority")] {
+        let found = found(|inputs| {
+            let group = Some(ControlGroup { is_fresh, ..ControlGroup::default() });
+            let peer = Arc::make_mut(&mut inputs.members).by_name.get_mut(&name("c")).unwrap();
+            peer.control = Some(RaftMembership { id: 3, durable: false, group, format: 1 });
+            inputs.control.status = GroupStatus::Waiting(WaitReason::ToBeAdded);
+            inputs.control.group = None;
+        });
+        assert!(found[0].hint.contains(expected), "{found:?}");
+    }
 }

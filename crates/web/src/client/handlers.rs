@@ -234,7 +234,7 @@ impl Client {
             && self.shared.handler_log.allows(self.shared.deps.clock.now())
         {
             let Refusal { code, message, .. } = refusal;
-            log::warn!(code, %message, "cannot track a client for the handler of its topic");
+            log::warn!(code, why = %message, "cannot track a client for the handler of its topic");
         }
     }
 

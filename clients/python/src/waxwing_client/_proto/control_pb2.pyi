@@ -64,12 +64,13 @@ class ListLeasesRequest(_message.Message):
     def __init__(self, prefix: _Optional[str] = ..., limit: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ListLeasesResponse(_message.Message):
-    __slots__ = ("leases", "total", "applied", "next_page_token")
+    __slots__ = ("leases", "total", "applied", "next_page_token", "fresh")
     leases: _containers.RepeatedCompositeFieldContainer[LeaseInfo]
     total: int
     applied: int
     next_page_token: str
-    def __init__(self, leases: _Optional[_Iterable[_Union[LeaseInfo, _Mapping]]] = ..., total: _Optional[int] = ..., applied: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    fresh: bool
+    def __init__(self, leases: _Optional[_Iterable[_Union[LeaseInfo, _Mapping]]] = ..., total: _Optional[int] = ..., applied: _Optional[int] = ..., next_page_token: _Optional[str] = ..., fresh: _Optional[bool] = ...) -> None: ...
 
 class WatchLeasesRequest(_message.Message):
     __slots__ = ("prefix", "name")
@@ -78,11 +79,12 @@ class WatchLeasesRequest(_message.Message):
     def __init__(self, prefix: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class LeaseEvent(_message.Message):
-    __slots__ = ("held", "free", "current")
+    __slots__ = ("held", "free", "current", "fresh")
     held: LeaseInfo
     free: str
     current: bool
-    def __init__(self, held: _Optional[_Union[LeaseInfo, _Mapping]] = ..., free: _Optional[str] = ..., current: _Optional[bool] = ...) -> None: ...
+    fresh: bool
+    def __init__(self, held: _Optional[_Union[LeaseInfo, _Mapping]] = ..., free: _Optional[str] = ..., current: _Optional[bool] = ..., fresh: _Optional[bool] = ...) -> None: ...
 
 class LeaseInfo(_message.Message):
     __slots__ = ("namespace", "name", "token", "ttl", "note", "since", "session_id", "node", "state")

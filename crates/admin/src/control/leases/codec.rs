@@ -42,18 +42,18 @@ pub(super) fn fingerprint(hasher: &RandomState, lease: &Lease) -> u64 {
 }
 
 pub(super) const fn held(info: v1::LeaseInfo) -> Event {
-    v1::LeaseEvent { kind: Some(v1::lease_event::Kind::Held(info)) }
+    v1::LeaseEvent { kind: Some(v1::lease_event::Kind::Held(info)), fresh: None }
 }
 
 pub(super) fn free(name: &str) -> Event {
-    v1::LeaseEvent { kind: Some(v1::lease_event::Kind::Free(name.to_owned())) }
+    v1::LeaseEvent { kind: Some(v1::lease_event::Kind::Free(name.to_owned())), fresh: None }
 }
 
-pub(super) const fn current() -> Event {
-    v1::LeaseEvent { kind: Some(v1::lease_event::Kind::Current(true)) }
+pub(super) const fn current(is_fresh: bool) -> Event {
+    v1::LeaseEvent { kind: Some(v1::lease_event::Kind::Current(true)), fresh: Some(is_fresh) }
 }
 
 /// Clients ignore an event without a kind.
-pub(super) const fn keep_alive() -> Event {
-    v1::LeaseEvent { kind: None }
+pub(super) const fn keep_alive(is_fresh: bool) -> Event {
+    v1::LeaseEvent { kind: None, fresh: Some(is_fresh) }
 }

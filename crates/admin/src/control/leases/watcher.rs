@@ -92,7 +92,7 @@ impl LeaseWatcher {
 
     /// Sends events until the client disconnects.
     async fn follow(&self) {
-        let mut changes = self.control.changes();
+        let (mut changes, was_fresh) = (self.control.changes(), self.control.is_fresh().await);
         let (mut cursor, mut diff) = (ChangeCursor::default(), LeaseDiff::default());
         let hasher = RandomState::new();
         let mut keep_alive = tokio::time::interval(self.keep_alive);
@@ -107,7 +107,7 @@ impl LeaseWatcher {
             }
             while let Some(step) = diff.next() {
                 let event = match step {
-                    DiffStep::Current => Some(codec::current()),
+                    DiffStep::Current => Some(codec::current(was_fresh)),
                     DiffStep::Check(name) => self.event(&hasher, &mut diff, name),
                 };
                 if let Some(event) = event
@@ -122,7 +122,7 @@ impl LeaseWatcher {
                 },
                 _ = keep_alive.tick() => {
                     // If the channel is full, the stream is not quiet.
-                    let _ = self.sender.try_send(Ok(codec::keep_alive()));
+                    let _ = self.sender.try_send(Ok(codec::keep_alive(self.control.is_fresh().await)));
                 }
                 () = self.sender.closed() => return,
             }

@@ -74,7 +74,7 @@ impl RefusalReason {
             "handler_down" | "handler_no_answer" | "busy" => Self::HandlerDown,
             "draining" | "superseded" => Self::Draining,
             _ if code.starts_with("too_many_") || code.starts_with("namespace_") => Self::Limit,
-            _ if code.ends_with("_too_large") => Self::Limit,
+            _ if code.ends_with("_too_large") || code == "topic_too_long" => Self::Limit,
             _ => Self::Invalid,
         }
     }

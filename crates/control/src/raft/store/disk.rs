@@ -1,7 +1,7 @@
 //! Access to redb. Every write is one two-phase transaction, and a file is checked before it is
 //! used.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,10 +11,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use redb::backends::{FileBackend, InMemoryBackend};
 use redb::{
-    Builder, Database, DatabaseError, ReadTransaction, ReadableDatabase as _, StorageError,
-    WriteTransaction,
+    Builder, Database, DatabaseError, ReadTransaction, ReadableDatabase as _, StorageBackend as _,
+    StorageError, WriteTransaction,
 };
 use waxwing_base::injected_bugs;
+use waxwing_runtime::files;
 
 use super::error::{StoreError, StoreIoError};
 
@@ -24,15 +25,35 @@ const CACHE_BYTES: usize = 8 << 20;
 /// Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Disk {
-    db: Arc<Database>,
+    db: Arc<OpenDatabase>,
     /// Empty if the database is in memory.
     path: Arc<PathBuf>,
     /// Set when this handle and its clones may no longer write.
     closed: Arc<AtomicBool>,
 }
 
+/// Closes the database outside the worker threads, because redb then writes to the file.
+#[derive(Debug)]
+struct OpenDatabase(Option<Database>, Arc<PathBuf>);
+
+impl OpenDatabase {
+    fn get(&self) -> Result<&Database, StoreIoError> {
+        self.0.as_ref().ok_or(StoreIoError::Closed)
+    }
+}
+
+impl Drop for OpenDatabase {
+    fn drop(&mut self) {
+        files::close(&self.1, self.0.take());
+    }
+}
+
 impl Disk {
     /// Creates the file, which must not exist.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "runs at the start, or in `files::call_in_place`"
+    )]
     pub(super) fn create(path: &Path) -> Result<Self, StoreError> {
         let mut options = OpenOptions::new();
         // The file holds hashes of keys, and the holders of leases.
@@ -43,17 +64,25 @@ impl Disk {
 
     /// Opens an existing file.
     pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
-        let failed = |error: io::Error| open_failed(path, &error);
-        let mut file = OpenOptions::new().read(true).write(true).open(path).map_err(failed)?;
-        let mut header = Vec::new();
-        file.by_ref().take(HEADER_LEN as u64).read_to_end(&mut header).map_err(failed)?;
-        validate_header(&header).map_err(|what| match what {
-            BadHeader::Foreign => StoreError::Foreign { path: path.to_owned() },
-            BadHeader::Corrupt(what) => {
-                StoreError::Corrupt { path: path.to_owned(), what: what.to_owned() }
-            }
-        })?;
+        let (file, _) = open_file(path)?;
         Self::opened(path, |builder| builder.create_with_backend(FileBackend::new(file)?))
+    }
+
+    /// Opens a copy of the file in memory, and takes no lock. Returns `None` if another process has
+    /// committed a transaction meanwhile.
+    pub(super) fn open_copy(path: &Path) -> Result<Option<Self>, StoreError> {
+        let (mut file, header) = open_file(path)?;
+        let mut bytes = header.clone();
+        file.read_to_end(&mut bytes).map_err(|error| open_failed(path, &error))?;
+        if open_file(path)?.1 != header {
+            return Ok(None);
+        }
+        let open = |builder: &mut Builder| {
+            let copy = InMemoryBackend::new();
+            copy.set_len(bytes.len() as u64).and_then(|()| copy.write(0, &bytes))?;
+            builder.create_with_backend(copy)
+        };
+        Self::opened(path, open).map(Some)
     }
 
     pub(super) fn in_memory() -> Result<Self, StoreError> {
@@ -85,11 +114,11 @@ impl Disk {
         let opened = catch_unwind(AssertUnwindSafe(|| open(&mut builder)));
         let corrupt = |what: &str| StoreError::Corrupt { path: path.to_owned(), what: what.into() };
         match opened {
-            Ok(Ok(db)) => Ok(Self {
-                db: Arc::new(db),
-                path: Arc::new(path.to_owned()),
-                closed: Arc::default(),
-            }),
+            Ok(Ok(db)) => {
+                let path = Arc::new(path.to_owned());
+                let db = Arc::new(OpenDatabase(Some(db), path.clone()));
+                Ok(Self { db, path, closed: Arc::default() })
+            }
             Ok(Err(DatabaseError::DatabaseAlreadyOpen)) => {
                 Err(StoreError::Busy { path: path.to_owned() })
             }
@@ -133,7 +162,7 @@ impl Disk {
     ) -> Result<T, StoreIoError> {
         // redb allows one writer at a time. So a caller that closes this handle and then writes
         // comes after all earlier writes.
-        let mut transaction = self.db.begin_write()?;
+        let mut transaction = self.db.get()?.begin_write()?;
         if self.closed.load(Ordering::Acquire) {
             return Err(StoreIoError::Closed);
         }
@@ -147,10 +176,11 @@ impl Disk {
         &self,
         read: impl FnOnce(&ReadTransaction) -> Result<T, StoreIoError>,
     ) -> Result<T, StoreIoError> {
-        let transaction = self.db.begin_read()?;
+        let transaction = self.db.get()?.begin_read()?;
         read(&transaction)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "only the simulation looks for the file")]
     pub(super) async fn write<T: Send + 'static>(
         &self,
         write: impl FnOnce(&WriteTransaction) -> Result<T, StoreIoError> + Send + 'static,
@@ -169,23 +199,42 @@ impl Disk {
         self.run(move |this| this.read_now(read)).await
     }
 
-    /// Runs on a thread that may block. A database in memory needs no such thread. The simulation
-    /// also runs this in place, so that it can repeat exactly.
+    /// Runs on a thread that may block. A database in memory needs no such thread.
     async fn run<T: Send + 'static>(
         &self,
         run: impl FnOnce(&Self) -> Result<T, StoreIoError> + Send + 'static,
     ) -> Result<T, StoreIoError> {
-        if self.is_in_memory() || injected_bugs::is_simulated() {
+        if self.is_in_memory() {
             return run(self);
         }
         let this = self.clone();
-        let ran = tokio::task::spawn_blocking(move || run(&this)).await;
-        ran.unwrap_or_else(|error| Err(StoreIoError::Ended(error.to_string())))
+        let ran = files::call(&self.path, move || catch_unwind(AssertUnwindSafe(|| run(&this))));
+        ran.await.unwrap_or_else(|_| Err(StoreIoError::Ended("it panicked".to_owned())))
     }
 }
 
+/// Opens the file for reading and writing, and returns it with its valid header.
+#[expect(clippy::disallowed_methods, reason = "runs at the start, or in `files::call_in_place`")]
+fn open_file(path: &Path) -> Result<(File, Vec<u8>), StoreError> {
+    let failed = |error: io::Error| open_failed(path, &error);
+    let mut file = OpenOptions::new().read(true).write(true).open(path).map_err(failed)?;
+    let mut header = Vec::new();
+    file.by_ref().take(HEADER_LEN as u64).read_to_end(&mut header).map_err(failed)?;
+    validate_header(&header).map_err(|what| match what {
+        BadHeader::Foreign => StoreError::Foreign { path: path.to_owned() },
+        BadHeader::Corrupt(what) => {
+            StoreError::Corrupt { path: path.to_owned(), what: what.to_owned() }
+        }
+    })?;
+    Ok((file, header))
+}
+
 fn open_failed(path: &Path, error: &io::Error) -> StoreError {
-    StoreError::Open { path: path.to_owned(), why: error.to_string() }
+    let step = match error.kind() {
+        io::ErrorKind::PermissionDenied => "; give it to the user that runs waxwing, with chown",
+        _ => "",
+    };
+    StoreError::Open { path: path.to_owned(), why: format!("{error}{step}") }
 }
 
 /// Start of a redb file in format 3: a magic number, flags, and two slots for transactions.

@@ -174,7 +174,7 @@ pub(super) fn limit_step(facts: &Facts, row: &RefusedRow) -> String {
         return format!("Raise the quota: waxwing namespace update {namespace} --{option} {value}");
     }
     let name = row.code.strip_prefix("too_many_").or_else(|| row.code.strip_suffix("_too_large"));
-    match name {
+    match name.or_else(|| row.code.strip_suffix("_too_long")) {
         Some("joins") => "Join fewer topics at once, or raise limits.web_joins.".to_owned(),
         // The codes of these limits leave out the prefix.
         Some(name @ ("channels" | "connections" | "events" | "requests")) => {

@@ -1,0 +1,122 @@
+//! Runs file calls outside the worker threads, and records when each began. A call on a volume that
+//! hangs may never return.
+//!
+//! Invariant: no file call runs on a worker thread, and no worker waits for a lock that such a call
+//! holds. `crates/clippy.toml` lists these calls.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::Either;
+use parking_lot::{Condvar, Mutex};
+use waxwing_base::injected_bugs;
+
+use crate::supervise::blocking;
+
+const CLOSE_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The running calls of this process, the oldest first.
+static RUNNING: Mutex<BTreeMap<u64, (Instant, PathBuf)>> = Mutex::new(BTreeMap::new());
+static ENDED: Condvar = Condvar::new();
+static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+
+/// A call that has not returned.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RunningCall {
+    pub path: PathBuf,
+    pub age: Duration,
+}
+
+/// Lists a call while it lives.
+#[derive(Debug)]
+struct Listing(u64);
+
+impl Listing {
+    #[expect(clippy::disallowed_methods, reason = "the calls belong to the process, not to a node")]
+    fn new(path: &Path) -> Self {
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        RUNNING.lock().insert(id, (Instant::now(), path.to_owned()));
+        Self(id)
+    }
+}
+
+impl Drop for Listing {
+    fn drop(&mut self) {
+        RUNNING.lock().remove(&self.0);
+        ENDED.notify_all();
+    }
+}
+
+/// Runs `work` on a thread that may block, even if the caller does not wait for it. `path` names
+/// the call in the status. Each call takes a thread, so wait for one before you start the next.
+///
+/// The simulation runs `work` in place, so that it can repeat exactly.
+pub fn call<T, W>(path: &Path, work: W) -> impl Future<Output = T> + use<T, W>
+where
+    T: Send + 'static,
+    W: FnOnce() -> T + Send + 'static,
+{
+    if injected_bugs::is_simulated() {
+        return Either::Left(std::future::ready(work()));
+    }
+    let listing = Listing::new(path);
+    let thread = tokio::task::spawn_blocking(move || (work(), listing).0);
+    Either::Right(async move {
+        match thread.await.map_err(tokio::task::JoinError::try_into_panic) {
+            Ok(result) => result,
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            // The runtime ends, and drops the caller too.
+            Err(Err(_)) => std::future::pending().await,
+        }
+    })
+}
+
+/// Like `call`, for work that borrows. The other futures of the calling task wait for it.
+pub fn call_in_place<T>(path: &Path, work: impl FnOnce() -> T) -> T {
+    blocking(|| listed(path, work))
+}
+
+/// Drops a value that writes to its file when it ends. Waits for `CLOSE_TIME_MAX` at most, so that
+/// a volume that hangs does not keep the process running.
+pub fn close(path: &Path, value: impl Send + 'static) {
+    if injected_bugs::is_simulated() || path.as_os_str().is_empty() {
+        return;
+    }
+    let (path, (is_open, closed)) = (path.to_owned(), mpsc::channel::<()>());
+    // Without a thread, the value ends here.
+    let _ = std::thread::Builder::new().name("close-file".to_owned()).spawn(move || {
+        listed(&path, || drop(value));
+        drop(is_open);
+    });
+    let _ = blocking(|| closed.recv_timeout(CLOSE_TIME_MAX));
+}
+
+/// Like `call`, for a thread that may block.
+pub fn listed<T>(path: &Path, work: impl FnOnce() -> T) -> T {
+    let _listing = Listing::new(path);
+    work()
+}
+
+/// Lets the running calls finish before the process ends. Blocks for a second at most.
+pub fn finish() {
+    let is_running = |calls: &mut BTreeMap<_, _>| !calls.is_empty();
+    ENDED.wait_while_for(&mut RUNNING.lock(), is_running, Duration::from_secs(1));
+}
+
+/// The call of this process that has run longest. `None` in the simulation.
+pub fn oldest_call() -> Option<RunningCall> {
+    let oldest = RUNNING.lock().values().next().filter(|_| !injected_bugs::is_simulated()).cloned();
+    oldest.map(|(began, path)| RunningCall { path, age: began.elapsed() })
+}
+
+/// Waits while a call with this path hangs.
+pub async fn wait_while_hung(path: &Path) {
+    const SECOND: Duration = Duration::from_secs(1);
+    let hangs = |(began, other): &(Instant, PathBuf)| other == path && began.elapsed() >= SECOND;
+    while RUNNING.lock().values().any(hangs) {
+        tokio::time::sleep(SECOND).await;
+    }
+}
