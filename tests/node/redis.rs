@@ -7,4 +7,5 @@ mod messages;
 mod order;
 mod pipelines;
 mod sentinel;
+mod subscribes;
 mod transactions;

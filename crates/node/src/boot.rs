@@ -307,6 +307,7 @@ pub(super) async fn start(
             clock,
             tls: tls.clone(),
             membership: membership.clone(),
+            expect: parts.expect.clone(),
         });
         supervisor.spawn(Task::FrontRedis, front.run(redis, shutdown.clone()));
     }

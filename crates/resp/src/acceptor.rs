@@ -211,7 +211,7 @@ async fn reject(pending: PendingConnection, why: &str) {
 }
 
 /// Sets socket options that accepted connections inherit: no send delay, and TCP keepalive. Redis
-/// clients can be idle forever, so only keepalive notices that their host is gone.
+/// clients can be idle forever, so keepalive notices that their host is gone.
 fn prepare(listener: &TcpListener, idle: Duration) {
     let third = (idle / 3).max(Duration::from_secs(1));
     let keepalive = TcpKeepalive::new().with_time(third).with_interval(third).with_retries(2);

@@ -19,6 +19,7 @@ use waxwing_broker::DisconnectReason;
 use waxwing_config::Limits;
 use waxwing_pubsub::Resp;
 use waxwing_runtime::metrics::names;
+use waxwing_runtime::net::AckWatch;
 use waxwing_runtime::supervise::boxed;
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::output::Output;
@@ -53,6 +54,7 @@ pub(super) struct Connection {
     pub(super) should_yield: bool,
     io: Io,
     output: Output,
+    acks: AckWatch,
     /// The version in which waiting messages are encoded.
     resp: Resp,
     /// The beginning of a command whose rest has to arrive.
@@ -78,6 +80,7 @@ impl Connection {
             should_yield: false,
             io,
             output: Output::default(),
+            acks: AckWatch::default(),
             resp: Resp::Two,
             input: Some(Box::new(input)),
             shared,

@@ -20,7 +20,7 @@ use waxwing_runtime::metrics::names;
 
 use super::command::Verb;
 use super::connection::{Connection, limits_of};
-use super::frame::{Arguments, Command, Parsed};
+use super::frame::{Arguments, Command, FrameLimits, Parsed};
 use super::input::Input;
 use super::node_context::NodeContext;
 use super::print::Printer;
@@ -32,6 +32,10 @@ use publish::{Publish, Run};
 
 /// Replies are sent when they have this size, or when all commands are executed.
 const REPLIES_BYTES_MAX: usize = 64 << 10;
+
+/// Size limit of a subscribe or an unsubscribe. Redis disconnects a client whose acknowledgements
+/// are larger.
+const CHANGE_BYTES_MAX: usize = 32 << 20;
 
 /// Consecutive commands that are executed together.
 #[derive(Debug)]
@@ -53,12 +57,16 @@ struct Changes {
 impl Group {
     /// Whether a command belongs to this group, so that both wait together.
     fn is_joined_by(&self, verb: Option<Verb>, command: Command<'_>) -> bool {
-        let is_change = match verb {
-            Some(Verb::Subscribe | Verb::Psubscribe | Verb::Ssubscribe) => command.len() > 1,
-            Some(Verb::Unsubscribe | Verb::Punsubscribe | Verb::Sunsubscribe) => true,
-            _ => false,
-        };
-        is_change && matches!(self, Self::Changes(_))
+        is_change(verb, command) && matches!(self, Self::Changes(_))
+    }
+}
+
+/// Whether the command subscribes or unsubscribes.
+fn is_change(verb: Option<Verb>, command: Command<'_>) -> bool {
+    match verb {
+        Some(Verb::Subscribe | Verb::Psubscribe | Verb::Ssubscribe) => command.len() > 1,
+        Some(Verb::Unsubscribe | Verb::Punsubscribe | Verb::Sunsubscribe) => true,
+        _ => false,
     }
 }
 
@@ -69,8 +77,6 @@ struct CommandBatch<'a> {
     replies: Vec<u8>,
     /// Present if messages wait for answers to these commands.
     held: Option<Box<HeldMessages>>,
-    /// Whether the replies are elements of the reply to `EXEC`.
-    is_in_exec: bool,
     limits: Arc<Limits>,
     now: Time,
 }
@@ -88,7 +94,6 @@ impl Connection {
             group: Group::None,
             replies: Vec::new(),
             held: None,
-            is_in_exec: false,
             limits,
             now,
         };
@@ -131,6 +136,20 @@ impl CommandBatch<'_> {
             }
             let bytes = match arguments.parse(unread, &limits) {
                 Ok(Parsed::Command(bytes)) if bytes <= bytes_max => bytes,
+                Ok(Parsed::Partial(bytes)) if bytes <= bytes_max => return Ok(()),
+                Ok(_) if !is_unauthenticated && is_large_change(&arguments, unread) => {
+                    match arguments.parse(unread, &FrameLimits::new(CHANGE_BYTES_MAX)) {
+                        Ok(Parsed::Command(bytes)) if bytes <= CHANGE_BYTES_MAX => bytes,
+                        Ok(Parsed::Partial(bytes)) if bytes <= CHANGE_BYTES_MAX => return Ok(()),
+                        Ok(_) => {
+                            let limit = CHANGE_BYTES_MAX >> 20;
+                            let text =
+                                format!("the names exceed {limit} MiB; send several commands");
+                            return self.fail(text).await;
+                        }
+                        Err(error) => return self.fail(error.to_string()).await,
+                    }
+                }
                 Ok(Parsed::TooLong(size)) => {
                     let error = BrokerError::PayloadTooLarge { size, max: self.limits.payload };
                     error.count();
@@ -139,7 +158,7 @@ impl CommandBatch<'_> {
                     }
                     return Ok(());
                 }
-                Ok(Parsed::Command(bytes) | Parsed::Partial(bytes)) if bytes > bytes_max => {
+                Ok(Parsed::Command(_) | Parsed::Partial(_)) => {
                     metrics::counter!(names::LIMIT_REJECTIONS, "limit" => "frame").increment(1);
                     if is_unauthenticated || !unread.starts_with(b"*") {
                         return self.fail("too big a command".to_owned()).await;
@@ -153,7 +172,6 @@ impl CommandBatch<'_> {
                     }
                     return Ok(());
                 }
-                Ok(_) => return Ok(()),
                 Err(error) => return self.fail(error.to_string()).await,
             };
             let command = arguments.command(unread);
@@ -302,6 +320,17 @@ impl CommandBatch<'_> {
         let namespace = self.namespace(sharded);
         shared.deps.router.hasher().binary_topic(namespace, name, self.limits.topic)
     }
+}
+
+/// Whether the beginning of a command above the usual limits is that of a subscribe or unsubscribe.
+#[cold]
+fn is_large_change(arguments: &Arguments, unread: &[u8]) -> bool {
+    use Verb::{Psubscribe, Punsubscribe, Ssubscribe, Subscribe, Sunsubscribe, Unsubscribe};
+    let verb = Verb::of(arguments.command(unread).get(0));
+    matches!(
+        verb,
+        Some(Subscribe | Psubscribe | Ssubscribe | Unsubscribe | Punsubscribe | Sunsubscribe)
+    )
 }
 
 fn error_text(error: &BrokerError) -> String {

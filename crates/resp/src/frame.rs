@@ -458,4 +458,5 @@ fn length(
 pub(super) mod check;
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a test may wait for a disk")]
 mod tests;

@@ -51,7 +51,7 @@ use waxwing_status::StatusHandle;
 
 use clients::Clients;
 use script::ScriptCache;
-use sentinel::switches::Switches;
+use sentinel::Sentinel;
 use slot_moves::SlotSubscribers;
 
 /// The front's name in metrics and reports.
@@ -70,6 +70,8 @@ pub struct RespDeps {
     /// `None` without TLS.
     pub tls: Option<Tls>,
     pub membership: MembershipHandle,
+    /// The current value of `cluster.expect`.
+    pub expect: Arc<AtomicUsize>,
 }
 
 impl fmt::Debug for RespDeps {
@@ -89,7 +91,7 @@ struct RespInner {
     deps: RespDeps,
     clients: Clients,
     slot_subscribers: SlotSubscribers,
-    switches: Switches,
+    sentinel: Sentinel,
     scripts: ScriptCache,
     /// Number of connections, including unauthenticated ones.
     connections: AtomicUsize,
@@ -116,7 +118,7 @@ impl RespFront {
             deps,
             clients: Clients::default(),
             slot_subscribers: SlotSubscribers::default(),
-            switches: Switches::default(),
+            sentinel: Sentinel::default(),
             scripts: ScriptCache::default(),
             connections: AtomicUsize::new(0),
             descriptors: Descriptors::of_process(),

@@ -1,7 +1,5 @@
 //! The node as a session sees it.
 
-use std::net::SocketAddr;
-
 use subtle::ConstantTimeEq as _;
 use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, BrokerError};
@@ -25,25 +23,24 @@ const LOGGED_LEN_MAX: usize = 256;
 
 pub(super) struct NodeContext<'a> {
     shared: &'a RespInner,
-    client_id: u64,
-    local: SocketAddr,
+    entry: &'a ClientEntry,
     auth: Option<&'a AuthContext>,
 }
 
 impl<'a> NodeContext<'a> {
     pub(super) fn of(
         shared: &'a RespInner,
-        entry: &ClientEntry,
+        entry: &'a ClientEntry,
         client: Option<&'a ClientSession>,
     ) -> Self {
         let auth = client.map(ClientSession::auth);
-        Self { shared, client_id: entry.id, local: entry.local(), auth }
+        Self { shared, entry, auth }
     }
 }
 
 impl ServerContext for NodeContext<'_> {
     fn client_id(&self) -> u64 {
-        self.client_id
+        self.entry.id
     }
 
     fn requires_auth(&self) -> bool {
@@ -90,7 +87,7 @@ impl ServerContext for NodeContext<'_> {
         NodeInfo {
             name: deps.broker.node().to_string(),
             id: self.shared.id.clone(),
-            port: self.local.port(),
+            port: self.entry.local().port(),
             uptime_s: (deps.clock.now() - self.shared.started).as_secs(),
             is_ready: !self.is_loading(),
         }
@@ -125,22 +122,19 @@ impl ServerContext for NodeContext<'_> {
     }
 
     fn cluster(&self) -> ClusterLayout {
-        self.shared.layout(self.local)
+        self.shared.layout(self.entry.local())
     }
 
     fn is_loading(&self) -> bool {
         self.shared.is_loading()
     }
 
-    fn sentinel(&self, name: &[u8]) -> (SentinelLayout, Vec<String>) {
+    fn sentinel(&self, name: &[u8]) -> Option<(SentinelLayout, Vec<String>)> {
         if !name.is_empty() {
             self.shared.note_master_name(self.namespace(), name);
         }
-        let RespDeps { membership, router, .. } = &self.shared.deps;
-        // The link to a killed node ends a second before the node is down. If a client received
-        // that node meanwhile, node-redis would try it for ever.
-        let layout = SentinelLayout::new(&membership.members(), |peer| router.is_linked(peer));
-        (layout, self.shared.master_names(self.namespace()))
+        let layout = self.shared.sentinel_layout(self.entry.address().ip())?;
+        Some((layout, self.shared.master_names(self.namespace())))
     }
 
     fn note_unsupported(&self, name: &'static str, command: Command<'_>) {

@@ -32,7 +32,7 @@ pub(super) async fn run(shared: &Arc<RespInner>, listeners: Vec<TcpListener>, sh
         Ok(ended) => tokio::select! {
             () = ended => {}
             () = slot_moves::run(shared) => {}
-            () = sentinel::switches::run(shared) => {}
+            () = sentinel::run(shared) => {}
         },
         Err(error) => return log::error!(%error, "can't accept connections on the Redis port"),
     }

@@ -9,6 +9,7 @@
 
 mod client;
 mod execute;
+mod long_names;
 mod pubsub;
 mod script;
 #[cfg(test)]
@@ -32,6 +33,7 @@ use super::print::Printer;
 use super::script::{ScriptCache, ScriptCall};
 use super::sentinel::SentinelLayout;
 use super::server_info;
+use long_names::LongNames;
 
 /// Kind of a subscription. Each kind has its own count and acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +81,7 @@ pub(super) enum Action {
     ClientKill(KillRequest),
     /// End all subscriptions without acknowledgements, then call `Session::finish_reset`.
     Reset,
-    /// Close the connection. The reply is written.
+    /// Close the connection. The reply is written, if the command gets one.
     Quit,
 }
 
@@ -112,8 +114,8 @@ pub(super) trait ServerContext {
     fn is_loading(&self) -> bool;
     fn cluster(&self) -> ClusterLayout;
     /// Records the master name of a command, unless it is empty. Returns the nodes, and the master
-    /// names that the client may see.
-    fn sentinel(&self, name: &[u8]) -> (SentinelLayout, Vec<String>);
+    /// names that the client may see. `None` if the client has to query another Sentinel.
+    fn sentinel(&self, name: &[u8]) -> Option<(SentinelLayout, Vec<String>)>;
     /// Returns the client's namespace.
     fn namespace(&self) -> &Namespace;
     fn scripts(&self) -> &ScriptCache;
@@ -182,14 +184,23 @@ enum Replies {
     SkipNext,
 }
 
+#[derive(Debug, Default)]
+struct Extras {
+    /// `None` if the client has not authenticated.
+    auth: Option<AuthContext>,
+    long_names: Option<Box<LongNames>>,
+}
+
 #[derive(Debug)]
 pub(super) struct Session {
     /// Whether the node refuses commands until the client has authenticated.
     is_unauthenticated: bool,
     /// Where the node queues commands until `EXEC`.
     transaction: Option<Box<Transaction>>,
-    /// `None` if the client has not authenticated. Many clients don't have to, so this is boxed.
-    auth: Option<Box<AuthContext>>,
+    /// Whether the commands come from an `EXEC`.
+    pub(super) is_in_exec: bool,
+    /// Boxed, because many clients need none of it.
+    extras: Option<Box<Extras>>,
     replies: Replies,
     /// Whether the current command gets no reply.
     muted: bool,
@@ -201,7 +212,8 @@ impl Session {
         Self {
             is_unauthenticated,
             transaction: None,
-            auth: None,
+            is_in_exec: false,
+            extras: None,
             replies: Replies::On,
             muted: false,
             attributes: ClientAttributes::default(),
@@ -259,7 +271,7 @@ impl Session {
     }
 
     fn is_in_subscribed_mode(&self) -> bool {
-        self.attributes.resp == Resp::Two && self.attributes.is_subscribed()
+        self.attributes.resp == Resp::Two && self.attributes.is_subscribed() && !self.is_in_exec
     }
 
     /// Executes a command. `verb` is the result of `Verb::of` for its name.
@@ -350,7 +362,7 @@ impl Session {
         self.replies = Replies::On;
         self.is_unauthenticated = context.requires_auth();
         self.transaction = None;
-        self.auth = None;
+        self.extras = None;
         self.reply(out, |printer| printer.simple("RESET"));
     }
 }

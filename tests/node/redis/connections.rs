@@ -84,9 +84,9 @@ async fn large_command_is_refused() {
     subscriber.expect(&array(b'*', &[b"message", b"c", b"x"])).await;
     // A command can also be too large because of its number of arguments.
     let names: Vec<String> = (0..100_000).map(|number| format!("{number:050}")).collect();
-    let mut subscribe = vec![&b"SUBSCRIBE"[..]];
-    subscribe.extend(names.iter().map(|name| name.as_bytes()));
-    publisher.send_command(&subscribe).await;
+    let mut count = vec![&b"PUBSUB"[..], b"NUMSUB"];
+    count.extend(names.iter().map(|name| name.as_bytes()));
+    publisher.send_command(&count).await;
     publisher.expect(b"-ERR a command is larger than the limit of 4194304 bytes; ").await;
     publisher.expect(b"send several commands, or raise limits.frame\r\n").await;
     publisher.expect_reply(&[b"PING"], b"+PONG\r\n").await;
@@ -97,9 +97,7 @@ async fn large_command_is_refused() {
     let mut other = Redis::connect(&handle).await;
     let long = vec![b'c'; 2_000];
     other.send_command(&[b"PUBLISH", &long, b"x"]).await;
-    other.send_command(&[b"SUBSCRIBE", b"fine", &long]).await;
     let refused = b"-ERR a topic of 2000 bytes is longer than the limit of 1024; the limit is limits.topic\r\n";
-    other.expect(refused).await;
     other.expect(refused).await;
     other.expect_reply(&[b"PING"], b"+PONG\r\n").await;
 }

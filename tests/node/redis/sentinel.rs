@@ -7,6 +7,7 @@ use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::ports::Ports;
 use cluster_tests::redis::{Redis, Reply, array};
 use cluster_tests::wait::{until, within};
+use waxwing::proxy::FaultTarget::{Datagrams, Downstream, Upstream};
 use waxwing_config::Config;
 use waxwing_node::NodeHandle;
 
@@ -29,6 +30,13 @@ fn values(reply: &Reply, field: &str) -> Vec<String> {
     rows.iter().filter_map(value).collect()
 }
 
+/// The master's port. `None` if the node closes the connection.
+async fn master(node: &NodeHandle) -> Option<String> {
+    let mut client = Redis::connect(node).await;
+    client.send_command(&[b"SENTINEL", b"MASTERS"]).await;
+    values(&within("a reply or the end", client.read()).await.ok()?, "port").pop()
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_nodes_name_one_plain_port() {
     let cluster = Cluster::start_with(&["b", "a", "c"], |config| {
@@ -44,10 +52,10 @@ async fn all_nodes_name_one_plain_port() {
     let mut client = Redis::connect(&a).await;
     let masters = client.call(&[b"SENTINEL", b"MASTERS"]).await;
     assert_eq!(values(&masters, "name"), ["mymaster", "orders"]);
-    for (subcommand, nodes) in [("REPLICAS", [&a, &c]), ("SENTINELS", [&oldest, &c])] {
-        let reply = client.call(&[b"SENTINEL", subcommand.as_bytes(), b"orders"]).await;
-        assert_eq!(values(&reply, "port"), nodes.map(port), "{subcommand}");
-    }
+    let sentinels = client.call(&[b"SENTINEL", b"SENTINELS", b"orders"]).await;
+    assert_eq!(values(&sentinels, "port"), [&oldest, &c].map(port));
+    // Predis expects the role `slave` of a listed replica.
+    client.expect_reply(&[b"SENTINEL", b"REPLICAS", b"orders"], b"*0\r\n").await;
 
     // A Sentinel client queries one node, so it needs the count of all.
     client.expect_reply(&[b"SUBSCRIBE", b"x"], &array(b'*', &[b"subscribe", b"x", b":1"])).await;
@@ -71,13 +79,92 @@ async fn switch_announces_names_from_other_nodes() {
             listener.expect(&array(b'*', &[b"message", b"+switch-master", text.as_bytes()])).await;
         }
     };
-    let mut unrelated = Redis::connect(&b).await;
-    unrelated.call(&[b"PSUBSCRIBE", b"*"]).await;
     cluster.kill("a").await;
     expect_switch(&a, &b).await;
-    unrelated.expect_reply(&[b"PING"], &array(b'*', &[b"pong", b""])).await;
     let drain = b.drain(Duration::from_secs(20));
     within("b drains", async { tokio::join!(expect_switch(&b, &c), drain) }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_announces_switch_right_after_its_start() {
+    let cluster = Cluster::start(&["a", "b", "c"]).await;
+    let [a, b] = ["a", "b"].map(|name| cluster.node(name));
+    let mut config = Config::for_test("d");
+    config.cluster.seeds = [&a, &b].map(|it| it.bound().peer.to_string()).into();
+    let d = TestNode::ready(config).await;
+    until("d names the master", async || master(&d).await == Some(port(&a))).await;
+    let mut listener = Redis::connect(&d).await;
+    listener.call(&[b"SUBSCRIBE", b"+switch-master"]).await;
+    let text = format!("mymaster 127.0.0.1 {} 127.0.0.1 {}", port(&a), port(&b));
+    let switch = array(b'*', &[b"message", b"+switch-master", text.as_bytes()]);
+    let drain = a.drain(Duration::from_secs(20));
+    within("a drains", async { tokio::join!(listener.expect(&switch), drain) }).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn star_receives_switches_only_beside_sentinel_clients() {
+    let mut cluster = Cluster::start(&["a", "b", "c", "d"]).await;
+    let [b, c, d] = ["b", "c", "d"].map(|name| cluster.node(name));
+    let mut listener = Redis::connect(&d).await;
+    listener.call(&[b"PSUBSCRIBE", b"*"]).await;
+    let mut witness = Redis::connect(&c).await;
+    witness.call(&[b"SUBSCRIBE", b"+switch-master"]).await;
+    cluster.kill("a").await;
+    within("a switch is announced", witness.read()).await.unwrap();
+    until("d has lost a", async || d.membership().members().live_peers().count() == 2).await;
+    listener.expect_reply(&[b"PING"], &array(b'*', &[b"pong", b""])).await;
+
+    Redis::connect(&b).await.call(&[b"SENTINEL", b"MASTER", b"mymaster"]).await;
+    let has_namespace = async || d.membership().me().network.sentinel_names == "default";
+    until("d knows of the client", has_namespace).await;
+    cluster.kill("b").await;
+    let (old, new) = (port(&b), port(&c));
+    for (channel, text) in [
+        ("+sdown", format!("master mymaster 127.0.0.1 {old}")),
+        ("+switch-master", format!("mymaster 127.0.0.1 {old} 127.0.0.1 {new}")),
+    ] {
+        listener
+            .expect(&array(b'*', &[b"pmessage", b"*", channel.as_bytes(), text.as_bytes()]))
+            .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stopped_nodes_remain_sentinels() {
+    let mut cluster = Cluster::start(&["a", "b", "c"]).await;
+    let c = cluster.node("c");
+    let mut client = Redis::connect(&c).await;
+    within("a drains", cluster.take("a").drain(Duration::from_secs(20))).await;
+    cluster.kill("b").await;
+    until("the last node is the master", async || master(&c).await == Some(port(&c))).await;
+    let masters = client.call(&[b"SENTINEL", b"MASTERS"]).await;
+    assert_eq!(values(&masters, "num-other-sentinels"), ["2"]);
+    let sentinels = client.call(&[b"SENTINEL", b"SENTINELS", b"mymaster"]).await;
+    assert_eq!(values(&sentinels, "flags"), ["s_down,sentinel,disconnected"; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cut_off_node_waits_until_peers_refuse() {
+    let mut cluster = Cluster::proxied(["a", "b", "c"].map(Config::for_test)).await;
+    let [a, c] = ["a", "c"].map(|name| cluster.node(name));
+    let mut listener = Redis::connect(&c).await;
+    listener.call(&[b"SUBSCRIBE", b"+switch-master"]).await;
+    for (from, to) in [("a", "c"), ("b", "c"), ("c", "a"), ("c", "b")] {
+        cluster.connections(from, to).only(&[Upstream, Downstream, Datagrams]).cut();
+    }
+    until("c is alone", async || {
+        assert_ne!(master(&c).await, Some(port(&c)));
+        c.membership().members().live_peers().count() == 0
+    })
+    .await;
+    assert_eq!((master(&a).await, master(&c).await), (Some(port(&a)), None));
+    listener.expect_reply(&[b"PING"], &array(b'*', &[b"pong", b""])).await;
+
+    cluster.kill("a").await;
+    cluster.kill("b").await;
+    let text = format!("mymaster 127.0.0.1 {} 127.0.0.1 {}", port(&a), port(&c));
+    listener.expect(&array(b'*', &[b"message", b"+switch-master", text.as_bytes()])).await;
+    assert_eq!(master(&c).await, Some(port(&c)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -102,10 +189,9 @@ async fn node_that_cannot_join_is_loading() {
     until("it notices its wrong address", has_failed).await;
     for (node, is_loading) in [(&node, true), (&seed, false)] {
         let mut client = Redis::connect(node).await;
-        for command in [&["PING"][..], &["SENTINEL", "HELP"]] {
-            let reply = Redis::connect(node).await.first_line(command).await;
-            assert_eq!(reply.starts_with("-LOADING "), is_loading, "{reply}");
-        }
+        let reply = client.first_line(&["PING"]).await;
+        assert_eq!(reply.starts_with("-LOADING "), is_loading, "{reply}");
+        assert_eq!(master(node).await.is_none(), is_loading);
         let expected = format!("# Persistence\r\nloading:{}\r\n", u8::from(is_loading));
         assert_eq!(client.call(&[b"INFO", b"persistence"]).await, Reply::Bulk(expected.into()));
     }

@@ -39,7 +39,7 @@ impl Drop for ClientSession {
     fn drop(&mut self) {
         self.shared.clients.remove(self.id);
         self.shared.slot_subscribers.remove(self.id);
-        self.shared.switches.remove(self.id);
+        self.shared.sentinel.switches.remove(self.id);
     }
 }
 

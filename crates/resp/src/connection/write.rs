@@ -10,6 +10,7 @@ use waxwing_config::OnGap;
 use waxwing_pubsub::mailbox::MailboxEntry;
 use waxwing_pubsub::{Gap, GapReason, Resp};
 use waxwing_runtime::metrics::names;
+use waxwing_runtime::net::AckWatch;
 use waxwing_runtime::tls::client_socket::Io;
 use waxwing_runtime::tls::output::Output;
 
@@ -22,7 +23,16 @@ const WRITE_BYTES_MAX: usize = 256 << 10;
 impl Connection {
     /// Writes replies and messages. Ready if the connection has ended.
     pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<DisconnectReason> {
-        let Self { io, output, resp, client, shared, .. } = self;
+        let ended = self.poll_write_all(cx);
+        let Self { io, acks, shared, .. } = self;
+        if ended.is_pending() && acks.poll_lost(cx, io.tcp(), || shared.deps.limits.get().idle) {
+            return Poll::Ready(DisconnectReason::Lost);
+        }
+        ended
+    }
+
+    fn poll_write_all(&mut self, cx: &mut Context<'_>) -> Poll<DisconnectReason> {
+        let Self { io, output, acks, resp, client, shared, .. } = self;
         let mut written = 0;
         loop {
             if output.is_empty() {
@@ -30,7 +40,13 @@ impl Connection {
                 if let Some(blocked) = poll_flush(io, client.as_deref(), cx) {
                     return blocked;
                 }
-                match ready!(poll_send(client.as_deref_mut(), *resp, shared, (io, output), cx)) {
+                match ready!(poll_send(
+                    client.as_deref_mut(),
+                    *resp,
+                    shared,
+                    (io, output, acks),
+                    cx
+                )) {
                     Ok(bytes) => written += bytes,
                     Err(reason) => return Poll::Ready(reason),
                 }
@@ -75,10 +91,10 @@ impl Connection {
     /// Writes the rest after the attachment has ended. Ready when all is written or the client is
     /// gone.
     pub(super) fn poll_write_rest(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Self { io, output, resp, client, shared, .. } = self;
+        let Self { io, output, acks, resp, client, shared, .. } = self;
         while !output.is_empty()
             || matches!(
-                poll_send(client.as_deref_mut(), *resp, shared, (io, output), cx),
+                poll_send(client.as_deref_mut(), *resp, shared, (io, output, acks), cx),
                 Poll::Ready(Ok(_))
             )
         {
@@ -140,12 +156,16 @@ fn poll_send(
     client: Option<&mut ClientSession>,
     resp: Resp,
     shared: &RespInner,
-    (io, output): (&Io, &mut Output),
+    (io, output, acks): (&Io, &mut Output, &mut AckWatch),
     cx: &Context<'_>,
 ) -> Poll<Result<usize, DisconnectReason>> {
     let Some(client) = client else { return Poll::Pending };
     let mut entries: SmallVec<[MailboxEntry; 16]> = SmallVec::new();
     ready!(client.attachment.poll_entries(cx, WRITE_BYTES_MAX, &mut |entry| entries.push(entry)))?;
+    // A client that receives only replies has just sent a command, and needs no timer.
+    if entries.iter().any(|entry| !matches!(entry, MailboxEntry::Event(_))) {
+        acks.note_write(|| shared.deps.limits.get().idle);
+    }
     let mut written = 0;
     // Encode outside the mailbox's lock. The first subscriber encodes a message for all.
     for part in entries.split_inclusive(|entry| matches!(entry, MailboxEntry::Gap(_))) {

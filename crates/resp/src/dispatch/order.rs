@@ -4,6 +4,7 @@
 //!   together with its `SUBSCRIBE`.
 //! - What a client receives because of its own publish follows the answer to that publish.
 //! - A message never follows the acknowledgement of an unsubscribe that ends its subscription.
+//!   Only in a transaction, messages follow the reply to `EXEC`.
 //!
 //! The messages wait in the client's mailbox, and answers pass them.
 
@@ -50,6 +51,7 @@ impl CommandBatch<'_> {
     /// that waits for other nodes.
     pub(super) fn release_messages(&self) {
         if self.held.is_some()
+            && !self.connection.session.is_in_exec
             && let Some(client) = &self.connection.client
         {
             client.attachment.mailbox().release(&Unanswered::default());
@@ -57,9 +59,10 @@ impl CommandBatch<'_> {
     }
 
     /// Lets the messages pass that have arrived so far. Call it when subscriptions have ended, and
-    /// before their acknowledgement.
+    /// before their acknowledgement. In a transaction, the messages follow the reply to `EXEC`.
     pub(super) fn release_arrived(&self) {
         if self.held.is_some()
+            && !self.connection.session.is_in_exec
             && let Some(client) = &self.connection.client
         {
             client.attachment.mailbox().release_first(usize::MAX);
@@ -76,7 +79,7 @@ impl CommandBatch<'_> {
     /// If the client receives its own publishes, sends the answers and then these messages. Call it
     /// only between two complete answers.
     pub(super) async fn send_own_messages(&mut self) -> Result<(), DisconnectReason> {
-        if self.is_in_exec {
+        if self.connection.session.is_in_exec {
             // `exec` calls this when the answer is complete.
             return Ok(());
         }

@@ -1,12 +1,22 @@
 //! Executes subscribes, unsubscribes and `RESET`. Their replies wait until the other nodes have
 //! confirmed the change.
+//!
+//! Only rights, quotas and the limits on subscriptions cause errors, because an error ends the
+//! subscriber of many clients. No client can publish to a name above `limits.topic`, so the node
+//! acknowledges it without an effect.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::OptionFuture;
 use waxwing_base::types::topic::BadTopic;
 use waxwing_base::types::{Pattern, Topic};
-use waxwing_broker::{BrokerError, DisconnectReason, ParsedNames, Unsubscribed};
+use waxwing_broker::{
+    BrokerError, DisconnectReason, ParsedNames, Refusal, RequestKind, Unsubscribed,
+};
 use waxwing_pubsub::Resp;
+use waxwing_runtime::log;
+use waxwing_runtime::supervise::LogLimit;
 
 use super::{Changes, CommandBatch, Group, error_text};
 use crate::connection::{ClientSession, Connection};
@@ -15,22 +25,46 @@ use crate::node_context::NodeContext;
 use crate::print::Printer;
 use crate::session::Kind;
 
-impl CommandBatch<'_> {
-    fn pattern(&self, glob: &[u8]) -> Result<Pattern, BadTopic> {
-        Pattern::binary(self.namespace(false), glob, self.limits.topic)
-    }
+/// The log and `waxwing why` show this many bytes of a long name.
+const SHOWN_LEN: usize = 64;
+static LONG_NAME_LOG: LogLimit = LogLimit::new(Duration::from_secs(60));
 
-    /// Parses all names of a command. Fails if one is invalid, before anything has changed.
-    fn names(&self, kind: Kind, command: Command<'_>) -> Result<ParsedNames, BrokerError> {
+impl CommandBatch<'_> {
+    /// Parses the names of a command, except those above this length.
+    fn names(&self, kind: Kind, command: Command<'_>, len_max: usize) -> ParsedNames {
+        let namespace = self.namespace(kind == Kind::Sharded);
+        let hasher = self.connection.shared.deps.router.hasher();
         let mut names = ParsedNames::default();
-        for name in command.from(1) {
+        for name in command.from(1).filter(|name| name.len() <= len_max) {
             match kind {
-                Kind::Pattern => names.patterns.push(Ok(self.pattern(name)?)),
-                Kind::Channel => names.topics.push(Ok(self.topic(false, name)?)),
-                Kind::Sharded => names.topics.push(Ok(self.topic(true, name)?)),
+                Kind::Pattern => names.patterns.push(Pattern::binary(namespace, name, len_max)),
+                _ => names.topics.push(hasher.binary_topic(namespace, name, len_max)),
             }
         }
-        Ok(names)
+        names
+    }
+
+    /// Counts, records and logs a subscription without an effect, and acknowledges it.
+    #[cold]
+    fn subscribe_long(&mut self, kind: Kind, name: &[u8]) {
+        let auth = self.connection.client.as_ref().map(|client| client.attachment.auth());
+        if let Some(Err(error)) = auth.map(|auth| auth.may_subscribe_any()) {
+            return Printer::new(&mut self.replies, Resp::Two).error(&error_text(&error));
+        }
+        let (len, max) = (name.len(), self.limits.topic);
+        let error = BrokerError::from(BadTopic::TooLong { len, max });
+        error.count();
+        let start = String::from_utf8_lossy(&name[..len.min(SHOWN_LEN)]);
+        if let Some(client) = &self.connection.client {
+            client.attachment.note_refusal(&Refusal::of(RequestKind::Join, &start, &error));
+        }
+        if LONG_NAME_LOG.allows(self.now) {
+            log::warn!(
+                ?start, len, namespace = %self.namespace(false),
+                "a Redis client has subscribed to a name above limits.topic, and receives nothing for it"
+            );
+        }
+        self.connection.session.subscribed_long(kind, name, &mut self.replies);
     }
 
     pub(super) async fn subscribe(
@@ -40,11 +74,8 @@ impl CommandBatch<'_> {
     ) -> Result<(), DisconnectReason> {
         self.send_earlier_replies().await?;
         let Some(client) = &self.connection.client else { return Ok(()) };
-        let names = self.names(kind, command).inspect_err(BrokerError::count);
-        let pending = match names {
-            Ok(names) => client.attachment.subscribe_all(names).await,
-            Err(error) => Err(error),
-        };
+        let len_max = self.limits.topic;
+        let pending = client.attachment.subscribe_all(self.names(kind, command, len_max)).await;
         let pending = match pending {
             Ok(pending) => pending,
             Err(error) => {
@@ -56,14 +87,18 @@ impl CommandBatch<'_> {
         if kind == Kind::Sharded {
             shared.slot_subscribers.add(entry, session.attributes().name(), command);
         } else {
-            shared.switches.add(entry.id, self.namespace(false), command);
+            shared.sentinel.switches.add(entry.id, self.namespace(false), command);
         }
-        for (name, result) in command.from(1).zip(&pending.results) {
-            match result {
-                Ok(is_new) => {
+        let mut results = pending.results.iter();
+        for name in command.from(1) {
+            match (name.len() <= len_max).then(|| results.next()).flatten() {
+                Some(Ok(is_new)) => {
                     self.connection.session.subscribed(kind, name, *is_new, &mut self.replies);
                 }
-                Err(error) => Printer::new(&mut self.replies, Resp::Two).error(&error_text(error)),
+                Some(Err(error)) => {
+                    Printer::new(&mut self.replies, Resp::Two).error(&error_text(error));
+                }
+                None => self.subscribe_long(kind, name),
             }
         }
         self.change(|changes| match &mut changes.subscribes {
@@ -75,7 +110,10 @@ impl CommandBatch<'_> {
 
     /// Replies before a group don't have to wait for the other nodes.
     async fn send_earlier_replies(&mut self) -> Result<(), DisconnectReason> {
-        if matches!(self.group, Group::None) {
+        if self.connection.session.is_in_exec {
+            // Messages must not come between the elements of the reply to `EXEC`.
+            self.hold_messages();
+        } else if matches!(self.group, Group::None) {
             self.flush().await?;
             self.release_messages();
         }
@@ -114,21 +152,23 @@ impl CommandBatch<'_> {
     ) -> Result<(), DisconnectReason> {
         self.send_earlier_replies().await?;
         let Some(client) = &self.connection.client else { return Ok(()) };
-        let named = command.len() > 1;
-        let names = if named { self.names(kind, command) } else { Ok(all_of(client, kind)) };
-        let checked = names.and_then(|names| {
-            client.attachment.check_unsubscribe()?;
-            Ok(names)
-        });
-        let mut steps = match checked {
-            Ok(names) => names.into_steps(),
-            Err(error) => {
-                self.reply_error(&error);
-                return Ok(());
-            }
+        if let Err(error) = client.attachment.check_unsubscribe() {
+            self.reply_error(&error);
+            return Ok(());
+        }
+        // The limit may have fallen since the subscribe, so the broker receives all names.
+        let (names, long) = match command.len() {
+            1 => (all_of(client, kind), self.connection.session.long_names(kind)),
+            _ => (self.names(kind, command, usize::MAX), Vec::new()),
         };
-        if steps.is_done() {
-            self.connection.session.unsubscribed(kind, None, false, &mut self.replies);
+        let mut steps = names.into_steps();
+        let session = &mut self.connection.session;
+        if steps.is_done() && long.is_empty() {
+            session.unsubscribed(kind, None, false, &mut self.replies);
+        }
+        for name in long {
+            let was_subscribed = session.remove_long(kind, &name);
+            session.unsubscribed(kind, Some(&name), was_subscribed, &mut self.replies);
         }
         while let Some(names) = steps.next() {
             self.unsubscribe_step(kind, &names).await?;
@@ -159,8 +199,13 @@ impl CommandBatch<'_> {
         let patterns = names.patterns.iter().flatten().map(|one| &*one.glob);
         let session = &mut self.connection.session;
         for (name, result) in topics.chain(patterns).zip(&results) {
-            let was_subscribed = matches!(result, Ok(true));
-            session.unsubscribed(kind, Some(name), was_subscribed, &mut self.replies);
+            let (had_effect, was_long) =
+                (matches!(result, Ok(true)), session.remove_long(kind, name));
+            if had_effect && was_long {
+                // The limit has changed between two subscribes, so the name was counted twice.
+                session.unsubscribed(kind, Some(name), true, &mut Vec::new());
+            }
+            session.unsubscribed(kind, Some(name), had_effect || was_long, &mut self.replies);
         }
         if version.is_some() {
             // Versions increase, so waiting for the last one covers the earlier ones.

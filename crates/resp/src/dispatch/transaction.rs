@@ -59,7 +59,7 @@ impl CommandBatch<'_> {
     /// Executes a transaction. Its replies are one array.
     pub(super) async fn exec(&mut self, transaction: &Transaction) -> Result<(), DisconnectReason> {
         self.reply(|printer| printer.array(transaction.len()));
-        self.is_in_exec = true;
+        self.connection.session.is_in_exec = true;
         // Messages must not come between the elements of the array. So clients with subscriptions
         // get the complete array at once.
         let is_subscribed = self.connection.session.attributes().is_subscribed();
@@ -93,7 +93,7 @@ impl CommandBatch<'_> {
             }
         }
         self.finish_group().await?;
-        self.is_in_exec = false;
+        self.connection.session.is_in_exec = false;
         self.send_own_messages().await
     }
 

@@ -5,6 +5,7 @@
 //!
 //! Invariant: a namespace receives announcements only while a connection is open that has
 //! subscribed to Sentinel's channels in it. They have the configured names and its own.
+//! Applications subscribe to `*` too, so that pattern needs a namespace with Sentinel clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,12 +13,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use waxwing_base::types::Namespace;
+use waxwing_membership::Members;
 use waxwing_pubsub::Messages;
 use waxwing_router::{Confirm, DeliveryScope, Publish};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::LogLimit;
 
-use super::{SentinelLayout, SentinelNode};
+use super::SentinelNode;
 use crate::RespInner;
 use crate::frame::Command;
 
@@ -29,22 +31,47 @@ const SUBSCRIPTIONS: [&str; 3] = [SWITCH, DOWN, "[-+]sdown"];
 const NAME_LEN_MAX: usize = 64;
 /// Limit for the names of one namespace, because all namespaces share the room in gossip.
 const NAMES_MAX: usize = 3;
+/// Limit for the namespaces that are shared without a name.
+const NAMESPACES_MAX: usize = 8;
 static UNSHARED_LOG: LogLimit = LogLimit::new(Duration::from_secs(600));
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Listener {
+    namespace: Namespace,
+    /// False if the client has only subscribed to `*`.
+    names_channel: bool,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Switches {
-    /// The namespaces of the subscribed clients, by client id.
-    listeners: Mutex<BTreeMap<u64, Namespace>>,
-    /// The names that clients have sent to any node, as `NAMESPACE/NAME`.
+    /// The subscribed clients by id.
+    listeners: Mutex<BTreeMap<u64, Listener>>,
+    /// The names that clients have sent to any node, as `NAMESPACE/NAME`. A configured name is
+    /// `NAMESPACE`.
     names: Mutex<BTreeSet<String>>,
 }
 
 impl Switches {
     /// Records a `SUBSCRIBE` or `PSUBSCRIBE` of the client with this id.
     pub(crate) fn add(&self, id: u64, namespace: &Namespace, command: Command<'_>) {
+        let listener = |names_channel| Listener { namespace: namespace.clone(), names_channel };
         if command.from(1).any(|name| SUBSCRIPTIONS.iter().any(|it| it.as_bytes() == name)) {
-            self.listeners.lock().insert(id, namespace.clone());
+            self.listeners.lock().insert(id, listener(true));
+        } else if command.from(1).any(|name| name == b"*") {
+            self.listeners.lock().entry(id).or_insert_with(|| listener(false));
         }
+    }
+
+    /// The namespaces that receive announcements.
+    fn namespaces(&self) -> BTreeSet<Namespace> {
+        let listeners: BTreeSet<_> = self.listeners.lock().values().cloned().collect();
+        let names = self.names.lock();
+        let has_clients = |namespace: &Namespace| {
+            names.iter().any(|name| name.split('/').next() == Some(namespace.as_str()))
+        };
+        let listening =
+            listeners.into_iter().filter(|it| it.names_channel || has_clients(&it.namespace));
+        listening.map(|it| it.namespace).collect()
     }
 
     pub(crate) fn remove(&self, id: u64) {
@@ -55,7 +82,7 @@ impl Switches {
 impl RespInner {
     /// The configured master names, and those that clients of this namespace have sent.
     pub(crate) fn master_names(&self, namespace: &Namespace) -> Vec<String> {
-        let (prefix, sent) = (format!("{namespace}/"), self.switches.names.lock());
+        let (prefix, sent) = (format!("{namespace}/"), self.sentinel.switches.names.lock());
         let own = sent.iter().filter_map(|name| name.strip_prefix(&prefix));
         let configured = self.deps.config.sentinel_names.iter().map(String::as_str);
         BTreeSet::from_iter(configured.chain(own)).into_iter().map(str::to_owned).collect()
@@ -64,6 +91,8 @@ impl RespInner {
     /// Records the master name that a client has sent.
     pub(crate) fn note_master_name(&self, namespace: &Namespace, name: &[u8]) {
         if self.deps.config.sentinel_names.iter().any(|it| it.as_bytes() == name) {
+            // Without room, only subscribers of `*` miss announcements.
+            self.share(namespace.as_str());
             return;
         }
         let is_plain = name.len() <= NAME_LEN_MAX && name.iter().all(u8::is_ascii_graphic);
@@ -78,21 +107,38 @@ impl RespInner {
         }
     }
 
+    /// Records the names that clients have sent to other nodes.
+    pub(super) fn learn_master_names(&self, members: &Members) {
+        for name in members.iter().flat_map(|it| it.network.sentinel_names.split_whitespace()) {
+            self.share(name);
+        }
+    }
+
     /// Adds a name to this node's gossip. Returns `false` if there is no room for it.
     fn share(&self, name: &str) -> bool {
-        let mut names = self.switches.names.lock();
+        let mut names = self.sentinel.switches.names.lock();
         if names.contains(name) {
             return true;
         }
-        let prefix = name.split_inclusive('/').next().unwrap_or_default();
-        if names.iter().filter(|other| other.starts_with(prefix)).count() >= NAMES_MAX {
+        let others = names.iter();
+        let is_full = match name.find('/') {
+            Some(at) => others.filter(|it| it.starts_with(&name[..=at])).count() >= NAMES_MAX,
+            None => others.filter(|it| !it.contains('/')).count() >= NAMESPACES_MAX,
+        };
+        if is_full {
             return false;
         }
         let all: Vec<_> = names.iter().map(String::as_str).chain([name]).collect();
         self.deps.membership.set_sentinel_names(all.join(" ")) && names.insert(name.to_owned())
     }
 
-    async fn announce(&self, namespace: &Namespace, old: &SentinelNode, new: &SentinelNode) {
+    pub(super) async fn announce(&self, old: &SentinelNode, new: &SentinelNode) {
+        for namespace in &self.sentinel.switches.namespaces() {
+            self.announce_in(namespace, old, new).await;
+        }
+    }
+
+    async fn announce_in(&self, namespace: &Namespace, old: &SentinelNode, new: &SentinelNode) {
         let [old, new] = [old, new].map(|node| format!("{} {}", node.host, node.port));
         let router = &self.deps.router;
         for name in self.master_names(namespace) {
@@ -113,32 +159,6 @@ impl RespInner {
                 // Only a publish to another node can fail.
                 let _ = router.publish(publish, self.deps.clock.now()).await;
             }
-        }
-    }
-}
-
-/// Never returns.
-pub(crate) async fn run(shared: &RespInner) {
-    let (mut view, mut last) = (shared.deps.membership.watch(), None::<SentinelNode>);
-    loop {
-        let members = view.borrow_and_update().clone();
-        for name in members.iter().flat_map(|it| it.network.sentinel_names.split_whitespace()) {
-            shared.share(name);
-        }
-        // A lost link is not announced, because ioredis ends if it receives a switch while it
-        // connects.
-        if let Some(new) = SentinelLayout::new(&members, |_| true).master()
-            && let Some(old) = last.replace(new.clone())
-            && (&old.host, old.port) != (&new.host, new.port)
-        {
-            let namespaces: BTreeSet<_> =
-                shared.switches.listeners.lock().values().cloned().collect();
-            for namespace in &namespaces {
-                shared.announce(namespace, &old, new).await;
-            }
-        }
-        if view.changed().await.is_err() {
-            std::future::pending::<()>().await;
         }
     }
 }

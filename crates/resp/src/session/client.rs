@@ -81,12 +81,12 @@ impl Session {
                 "LOADING this node has not yet read the token's key from the issuer; try again"
             }
         })?;
-        if self.auth.as_ref().is_some_and(|own| **own != auth) {
+        if self.extras.as_ref().and_then(|it| it.auth.as_ref()).is_some_and(|own| *own != auth) {
             return Err(
                 "ERR this connection uses another key; send RESET first, or open another connection",
             );
         }
-        self.auth = Some(Box::new(auth.clone()));
+        self.extras.get_or_insert_default().auth = Some(auth.clone());
         if self.is_unauthenticated() {
             self.is_unauthenticated = false;
             return Ok(Action::OpenSession(auth));

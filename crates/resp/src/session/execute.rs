@@ -53,7 +53,7 @@ impl Session {
                 printer.bulk(b"pong");
                 printer.bulk(command.get(1));
             }),
-            Verb::Ping | Verb::Sentinel if context.is_loading() => self.reply_error(out, LOADING),
+            Verb::Ping if context.is_loading() => self.reply_error(out, LOADING),
             Verb::Ping if command.len() == 1 => self.reply(out, |printer| printer.simple("PONG")),
             Verb::Ping | Verb::Echo => self.reply(out, |printer| printer.bulk(command.get(1))),
             Verb::Select => match number(command.get(1)) {
@@ -107,7 +107,9 @@ impl Session {
                 self.reply(out, |printer| server_info::config(printer, subcommand, command))
             }
             Verb::Sentinel => {
-                let (layout, names) = context.sentinel(command.get(2));
+                let Some((layout, names)) = context.sentinel(command.get(2)) else {
+                    return Action::Quit;
+                };
                 self.reply(out, |printer| {
                     sentinel::reply(printer, subcommand, command, &layout, &names)
                 });

@@ -34,6 +34,24 @@ impl Session {
         self.acknowledge(kind, kind.acknowledgements().1, name, out);
     }
 
+    /// Acknowledges a subscription whose name is too long to have an effect.
+    pub(crate) fn subscribed_long(&mut self, kind: Kind, name: &[u8], out: &mut Vec<u8>) {
+        let names = self.extras.get_or_insert_default().long_names.get_or_insert_default();
+        let is_new = names.insert(kind, name);
+        self.subscribed(kind, name, is_new, out);
+    }
+
+    /// Ends such a subscription. Returns whether it existed.
+    pub(crate) fn remove_long(&mut self, kind: Kind, name: &[u8]) -> bool {
+        let names = self.extras.as_mut().and_then(|extras| extras.long_names.as_mut());
+        names.is_some_and(|names| names.remove(kind, name))
+    }
+
+    pub(crate) fn long_names(&self, kind: Kind) -> Vec<Box<[u8]>> {
+        let names = self.extras.as_ref().and_then(|extras| extras.long_names.as_ref());
+        names.map(|names| names.of(kind)).unwrap_or_default()
+    }
+
     fn count(&mut self, kind: Kind) -> &mut u32 {
         match kind {
             Kind::Channel => &mut self.attributes.channels,

@@ -70,8 +70,8 @@ impl ServerContext for Node {
         false
     }
 
-    fn sentinel(&self, _: &[u8]) -> (crate::sentinel::SentinelLayout, Vec<String>) {
-        Default::default()
+    fn sentinel(&self, _: &[u8]) -> Option<(crate::sentinel::SentinelLayout, Vec<String>)> {
+        Some(Default::default())
     }
 
     fn namespace(&self) -> &Namespace {

@@ -83,14 +83,8 @@ impl Session {
             Verb::Multi | Verb::Exec | Verb::Discard | Verb::Watch | Verb::Quit | Verb::Reset => {
                 Ok(None)
             }
-            // Their replies are not one element of the reply to EXEC, or change its encoding.
-            Verb::Subscribe
-            | Verb::Psubscribe
-            | Verb::Ssubscribe
-            | Verb::Unsubscribe
-            | Verb::Punsubscribe
-            | Verb::Sunsubscribe
-            | Verb::Hello => Err(not_allowed(verb.spec().name)),
+            // These change the encoding of the reply to EXEC, or leave out its elements.
+            Verb::Hello => Err(not_allowed(verb.spec().name)),
             Verb::Client if subcommand == "reply" => Err(not_allowed("client|reply")),
             Verb::Eval | Verb::Evalsha => {
                 let call = self.script_call(verb, command, context)?;

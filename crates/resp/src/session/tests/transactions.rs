@@ -49,16 +49,9 @@ fn transaction_replies_match_redis() {
 
 #[test]
 fn refused_commands_abort_the_transaction() {
-    for command in [
-        "SET key value",
-        "NOSUCH",
-        "EVAL return 0",
-        "EVALSHA x 0",
-        "SUBSCRIBE a",
-        "PUNSUBSCRIBE",
-        "HELLO 3",
-        "CLIENT REPLY OFF",
-    ] {
+    for command in
+        ["SET key value", "NOSUCH", "EVAL return 0", "EVALSHA x 0", "HELLO 3", "CLIENT REPLY OFF"]
+    {
         let mut client = Client::new();
         client.command("MULTI");
         client.assert_reply("PUBLISH a 1", "+QUEUED\r\n");
