@@ -261,3 +261,16 @@ tests:
         exp_samples:
           - { labels: '{alertname="WaxwingMemoryShort",severity="warning"}', value: 1 }
           - { labels: '{alertname="WaxwingMemoryFull",severity="critical"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'waxwing_problems{instance="a",code="member_slow",severity="warning"}', values: "1x130" }
+      - { series: 'waxwing_problems{instance="a",code="pauses",severity="warning"}', values: "1x5 0x125" }
+      - { series: 'waxwing_problems{instance="a",code="disk_hung",severity="warning"}', values: "1x130" }
+      - { series: 'waxwing_problems{instance="a",code="versions_differ",severity="info"}', values: "1x130" }
+    promql_expr_test:
+      - expr: 'count by (alertname, code) (ALERTS{alertstate="firing"})'
+        eval_time: 125m
+        exp_samples:
+          - { labels: '{alertname="WaxwingNodeWarning",code="member_slow"}', value: 1 }
+          - { labels: '{alertname="WaxwingDiskHung",code="disk_hung"}', value: 1 }
+          - { labels: '{alertname="WaxwingChangeUnfinished",code="versions_differ"}', value: 1 }

@@ -68,6 +68,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }}B left for its data directory"
           description: "Free some space, or enlarge the disk."
+      - alert: WaxwingDiskHung
+        expr: waxwing_problems{code="disk_hung"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "a disk of {{ $labels.instance }} hangs"
+          description: "Messages and presence continue. Run waxwing status for the file, and check its volume."
       - alert: WaxwingHistoryNotStored
         expr: waxwing_problems{code="history_not_stored"} > 0
         for: 2m
@@ -82,6 +89,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.code }}"
           description: "Run waxwing status on this node for the reason and the next step."
+      # The excluded warnings have alerts of their own.
+      - alert: WaxwingNodeWarning
+        expr: waxwing_problems{severity="warning",code!~"certificate_expiring|control_lagging|control_no_quorum|disk_full|disk_hung|history_not_stored|insecure|jobs_failed|link_down|member_lost|members_missing|memory_short|outbox_late|queue_unserved|slow_sessions"} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.code }}"
+          description: "Run waxwing status on this node for the reason and the next step."
+      - alert: WaxwingChangeUnfinished
+        expr: waxwing_problems{severity="info"} > 0
+        for: 2h
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.instance }} has reported {{ $labels.code }} for two hours"
+          description: "An upgrade, a drain or a new link does not end. Run waxwing status on this node."
       - alert: WaxwingQueueUnserved
         expr: max by (job) (waxwing_problems{code="queue_unserved"}) > 0
         for: 5m
