@@ -352,7 +352,8 @@ def is_one_group(nodes: Sequence[Node]) -> bool:
 def create_namespace(nodes: Sequence[Node], name: str) -> bool:
     """Tries to create a namespace. Returns whether the Raft group has acknowledged it."""
     try:
-        run(nodes[0].program, *client_flags(nodes), "--timeout=3s", "namespace", "create", name)
+        command = [*client_flags(nodes), "--timeout=3s", "namespace", "create", name]
+        run(nodes[0].program, *command, key=nodes[0].key)
     except Failed as error:
         # An earlier attempt may have succeeded after its time limit.
         return "there is such a namespace" in str(error)

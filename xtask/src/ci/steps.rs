@@ -188,7 +188,8 @@ pub(crate) const STEPS: &[CiStep] = &[
         .if_changed("scripts/packages/")
         .needs(&["build-packages"]),
     check("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
-        .if_changed("scripts/checks/clients scripts/checks/reflection_client.py"),
+        .if_changed("scripts/checks/clients scripts/checks/reflection_client.py")
+        .lanes(ALL_LANES),
     check("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
         .if_changed("scripts/checks/frameworks/"),
     check("latest-clients", "the clients of the latest release", released::latest_clients)
@@ -238,7 +239,11 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("cluster", "disks, groups, new nodes, TLS", || {
         python("scripts/checks/cluster_checks.py")
     })
-    .if_changed("scripts/checks/cluster_checks.py"),
+    .if_changed("scripts/checks/cluster_checks.py docs/three-nodes.md"),
+    check("sick-nodes", "hung volumes, a lost majority, vanished clients", || {
+        python("scripts/checks/sick_nodes.py")
+    })
+    .if_changed("scripts/checks/sick_nodes.py scripts/checks/hung_volume.c"),
     check("recipes", "the recipes for LLMs, FastAPI, Flask and Yjs", recipes)
         .if_changed("scripts/checks/recipes/"),
     check("containers", "Compose with an engine", || with_node("scripts/checks/compose-test.sh"))
@@ -334,7 +339,8 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/manual_site.py scripts/checks/frameworks/pusher_calls.py \
     scripts/checks/changes_policies.py scripts/checks/deploy_generated.py \
     scripts/checks/database_workers.py scripts/checks/clients/sentinel.py \
-    scripts/checks/restarts.py scripts/checks/deploy_systemd.py \
+    scripts/checks/clients/sentinel_clients.py scripts/checks/clients/sentinel_servers.py \
+    scripts/checks/restarts.py scripts/checks/deploy_systemd.py scripts/checks/sick_nodes.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
     scripts/checks/contract.py scripts/checks/client_contract scripts/checks/alerts.py \
     scripts/checks/deploy_rollback.py scripts/checks/deploy_kubernetes.py \
