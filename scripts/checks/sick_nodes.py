@@ -124,7 +124,7 @@ def hung_volume_with(program: Path, threads: int) -> None:
                     "the metrics have it",
                     'disk_hung",severity="warning"} 1' in sick.get("/metrics"),
                 )
-                expect("its peer lists it", b.status("cluster")["down"] == 0)
+                wait("its peer lists it", lambda: b.status("cluster").get("ready") == 3)
             count = len(list(Path(f"/proc/{sick.pid}/task").iterdir()))
             expect(f"calls don't pile up in {count} threads", count < 30)
             switch.unlink()

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, ToSocketAddrs};
 use waxwing_base::types::Incarnation;
 use waxwing_membership::{Member, MemberState};
 
@@ -147,15 +147,18 @@ impl Majority {
             let all = history.missing(&census).map(|(address, _)| address).chain(seeds);
             (depends, BTreeSet::from_iter(all.filter(|_| depends).cloned()))
         };
-        let limit = PROBE_TIME_MAX + deps.membership.margin();
-        let probe = async |address: String| {
-            let connected = tokio::time::timeout(limit, TcpStream::connect(&address)).await;
-            (connected.ok()?.err()?.kind() == ErrorKind::ConnectionRefused).then_some(address)
-        };
+        let probe = async |address: String| refuses(&address, deps).await.then_some(address);
         let refusing = join_all(addresses.into_iter().map(probe)).await;
         self.0.lock().refusing = refusing.into_iter().flatten().collect();
         depends
     }
+}
+
+/// Whether the host answers, and no process listens on the port.
+pub(super) async fn refuses(address: impl ToSocketAddrs, deps: &RespDeps) -> bool {
+    let limit = PROBE_TIME_MAX + deps.membership.margin();
+    let connected = tokio::time::timeout(limit, TcpStream::connect(address)).await;
+    matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
 }
 
 #[cfg(test)]

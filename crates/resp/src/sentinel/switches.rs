@@ -20,6 +20,7 @@ use waxwing_runtime::log;
 use waxwing_runtime::supervise::LogLimit;
 
 use super::SentinelNode;
+use super::majority::refuses;
 use crate::RespInner;
 use crate::frame::Command;
 
@@ -33,6 +34,9 @@ const NAME_LEN_MAX: usize = 64;
 const NAMES_MAX: usize = 3;
 /// Limit for the namespaces that are shared without a name.
 const NAMESPACES_MAX: usize = 8;
+/// The time that the clients of a killed master get to reconnect before `SWITCH`, because ioredis
+/// ends if it receives that while it connects.
+const RECONNECT_TIME: Duration = Duration::from_secs(3);
 static UNSHARED_LOG: LogLimit = LogLimit::new(Duration::from_secs(600));
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,8 +66,8 @@ impl Switches {
         }
     }
 
-    /// The namespaces that receive announcements.
-    fn namespaces(&self) -> BTreeSet<Namespace> {
+    /// The namespaces that receive announcements, and whether a client there has named a channel.
+    fn namespaces(&self) -> BTreeMap<Namespace, bool> {
         let listeners: BTreeSet<_> = self.listeners.lock().values().cloned().collect();
         let names = self.names.lock();
         let has_clients = |namespace: &Namespace| {
@@ -71,7 +75,7 @@ impl Switches {
         };
         let listening =
             listeners.into_iter().filter(|it| it.names_channel || has_clients(&it.namespace));
-        listening.map(|it| it.namespace).collect()
+        listening.map(|it| (it.namespace, it.names_channel)).collect()
     }
 
     pub(crate) fn remove(&self, id: u64) {
@@ -133,32 +137,44 @@ impl RespInner {
     }
 
     pub(super) async fn announce(&self, old: &SentinelNode, new: &SentinelNode) {
-        for namespace in &self.sentinel.switches.namespaces() {
-            self.announce_in(namespace, old, new).await;
+        let [from, to] = [old, new].map(|node| format!("{} {}", node.host, node.port));
+        let switch = |name: &str| format!("{name} {from} {to}");
+        let mut later = Vec::new();
+        for (namespace, names_channel) in self.sentinel.switches.namespaces() {
+            self.announce_in(&namespace, DOWN, |name| format!("master {name} {from}")).await;
+            match names_channel {
+                true => later.push(namespace),
+                false => self.announce_in(&namespace, SWITCH, switch).await,
+            }
+        }
+        if !later.is_empty() && refuses((old.host.as_str(), old.port), &self.deps).await {
+            tokio::time::sleep(RECONNECT_TIME).await;
+        }
+        for namespace in later {
+            self.announce_in(&namespace, SWITCH, switch).await;
         }
     }
 
-    async fn announce_in(&self, namespace: &Namespace, old: &SentinelNode, new: &SentinelNode) {
-        let [old, new] = [old, new].map(|node| format!("{} {}", node.host, node.port));
+    /// Publishes the `text` of each master name.
+    async fn announce_in(
+        &self,
+        namespace: &Namespace,
+        channel: &str,
+        text: impl Fn(&str) -> String,
+    ) {
         let router = &self.deps.router;
+        let Ok(topic) = router.hasher().topic(namespace, channel, channel.len()) else { return };
         for name in self.master_names(namespace) {
-            for (channel, text) in
-                [(DOWN, format!("master {name} {old}")), (SWITCH, format!("{name} {old} {new}"))]
-            {
-                let Ok(topic) = router.hasher().topic(namespace, channel, channel.len()) else {
-                    continue;
-                };
-                let publish = Publish {
-                    topic,
-                    messages: Messages::single(Bytes::from(text)),
-                    exclude: None,
-                    reach: DeliveryScope::Here,
-                    confirm: Confirm::None,
-                    history: None,
-                };
-                // Only a publish to another node can fail.
-                let _ = router.publish(publish, self.deps.clock.now()).await;
-            }
+            let publish = Publish {
+                topic: topic.clone(),
+                messages: Messages::single(Bytes::from(text(&name))),
+                exclude: None,
+                reach: DeliveryScope::Here,
+                confirm: Confirm::None,
+                history: None,
+            };
+            // Only a publish to another node can fail.
+            let _ = router.publish(publish, self.deps.clock.now()).await;
         }
     }
 }
