@@ -160,6 +160,7 @@ pub(super) async fn run(shared: &RespInner) {
     let RespInner { deps, sentinel: Sentinel { majority, hosts, known, .. }, .. } = shared;
     let mut view = deps.membership.watch();
     let (mut master, mut lacked_at, mut is_logged) = (None::<SentinelNode>, None, false);
+    let mut is_new = true;
     loop {
         let members = view.borrow_and_update().clone();
         shared.learn_master_names(&members);
@@ -186,8 +187,12 @@ pub(super) async fn run(shared: &RespInner) {
             log::info!("most nodes are silent, so Sentinel clients have to query another node");
         }
         is_logged = is_lacking && is_ready;
-        // Clients receive the first master at once, so its end needs an announcement.
-        master = master.or_else(|| layout.master().filter(|it| !(it.is_me && is_lacking)).cloned());
+        // A new node meets older ones at first. That is no switch, but the end of its master is.
+        let has_ended = |old| layout.unusable(std::slice::from_ref(old)).len() == 1;
+        if is_new && !master.as_ref().is_some_and(has_ended) {
+            master = layout.master().cloned();
+        }
+        is_new &= !is_ready || lacked_at.is_some();
         let is_current = !view.has_changed().unwrap_or(false);
         if let Some(new) = layout.master().filter(|_| lacked_at.is_none() && is_current)
             && let Some(old) = master.replace(new.clone())
