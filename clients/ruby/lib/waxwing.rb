@@ -1,0 +1,24 @@
+# frozen_string_literal: true
+
+require_relative "waxwing/endpoint"
+require_relative "waxwing/http"
+
+# The client for Waxwing. It needs only the standard library:
+#
+#   Waxwing.client.publish("room:1", "hello")
+module Waxwing
+  autoload :Fake, "waxwing/fake"
+  autoload :Outbox, "waxwing/outbox"
+
+  class << self
+    # Replaces the shared client, for example with a Fake.
+    attr_writer :client
+
+    # The client that all threads share. It reads WAXWING_APP at its first use.
+    def client
+      @client ||= Http.new
+    end
+  end
+end
+
+require_relative "waxwing/railtie" if defined?(Rails::Railtie)

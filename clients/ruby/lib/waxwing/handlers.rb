@@ -1,0 +1,104 @@
+# frozen_string_literal: true
+
+require "strscan"
+require_relative "app"
+require_relative "tenant"
+
+module Waxwing
+  # A call of a node, with the members that the manual's page "Handlers" lists. A member that the
+  # call lacks is nil. `payload` is a JSON value, or a string of bytes.
+  Call = Struct.new(:type, :id, :time, :namespace, :topic, :client, :epoch, :user, :info, :event,
+                    :payload, :returns, :queue, :kind, :group, :attempt, :uid, :timeout, :state,
+                    :version, :traceparent, keyword_init: true)
+
+  # Checks the calls of nodes, and builds the answers.
+  module Handlers
+    # Older requests are refused, because they may be recorded copies.
+    AGE_SECONDS_MAX = 300
+    private_constant :AGE_SECONDS_MAX
+
+    class << self
+      # Checks the signature, and answers each call with the block's result. Returns the status and
+      # the JSON body. `body` must be as it arrived. Without `secret`, that of WAXWING_APP applies.
+      def respond(headers, body, secret: nil, &decide)
+        fault = signature_fault(headers, body, secret)
+        return [401, JSON.generate(error: fault)] if fault
+
+        is_list = body.b.match?(/\A\s*\[/)
+        answers = rows(body, is_list).map { answer(_1, &decide) || {} }
+        [200, Codec.dump(is_list ? answers : answers.first)]
+      end
+
+      # Accepts a join or an event. The page receives `response`, and nodes carry out `effects`.
+      def accept(*effects, **response) = { status: "ok", response:, effects: }
+
+      # Refuses a join or an event. With `retry`, the page tries to join again.
+      def refuse(reason, message = "", retry: false)
+        { status: "error", response: { reason:, message: }, retry: }
+      end
+
+      # The effect that sends an event to all clients of the topic, or of another one.
+      def publish(event, payload, topic: nil) = { type: "publish", event:, payload:, topic: }
+
+      # The effect that sends an event to this page only.
+      def push(event, payload) = { type: "push", event:, payload: }
+
+      # The effect that lists the page as online in the topic.
+      def track(meta) = { type: "track", payload: meta }
+
+      # The effect that lets the page leave the topic.
+      def close = { type: "close" }
+
+      private
+
+      def signature_fault(headers, body, secret)
+        headers = headers.to_h { |name, value| [name.to_s.downcase, value.to_s.b] }
+        id, time, given = %w[id timestamp signature].map { headers.fetch("webhook-#{_1}", "") }
+        digest = OpenSSL::HMAC.digest("SHA256", key(secret), [id, time, body.b].join("."))
+        if given.split.none? { OpenSSL.secure_compare(_1, "v1,#{[digest].pack('m0')}") }
+          "the signature is wrong; the nodes and this application must have the same secret"
+        elsif (Time.now.to_i - time.to_i).abs > AGE_SECONDS_MAX
+          "the request is too old; check the clocks of the node and of this machine"
+        end
+      end
+
+      def key(secret)
+        secret ||= App.find!("the secret of the handler").handler_secret
+        secret.strip.delete_prefix("whsec_").unpack1("m0").tap { raise ArgumentError if _1.empty? }
+      rescue ArgumentError
+        raise SettingError.new("secret", 'it is not valid; it begins with "whsec_", then base64')
+      end
+
+      # The calls of a list come from different pages, so one payload must not fail the others.
+      def rows(body, is_list)
+        is_list ? Codec.parse(body) : [Codec.parse(body)]
+      rescue JSON::ParserError
+        is_list ? objects_of(body.b).flat_map { rows(_1, false) } : [nil]
+      end
+
+      def objects_of(list)
+        scanner = StringScanner.new(list)
+        depth = 0
+        bounds = []
+        while scanner.skip_until(/[{}]|"(?:[^"\\]++|\\.)*+"/n)
+          bounds << (scanner.pos - 1) if scanner.matched == "{" && (depth += 1) == 1
+          bounds << scanner.pos if scanner.matched == "}" && (depth -= 1).zero?
+        end
+        bounds.each_slice(2).map { |from, to| list.byteslice(from...to) }
+      end
+
+      def answer(row)
+        return refuse("bad_payload", "the payload has too many levels, or invalid text") unless row
+        return if row["type"] == "probe"
+
+        call = Call.new(**row.transform_keys(&:to_sym).slice(*Call.members))
+        call.payload = row["data"].unpack1("m") if row.key?("data")
+        result = Tenant.with(call.namespace) { yield call }
+        return result if result.nil? || result.is_a?(Hash)
+
+        # A result such as false must not accept the call.
+        raise TypeError, "the handler returns a #{result.class}; return nil, accept or refuse"
+      end
+    end
+  end
+end

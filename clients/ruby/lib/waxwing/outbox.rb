@@ -1,0 +1,56 @@
+# frozen_string_literal: true
+
+require_relative "tenant"
+
+module Waxwing
+  # Messages and jobs that commit with the transaction of ActiveRecord::Base.
+  module Outbox
+    class << self
+      # The nodes publish the message after the commit.
+      def publish(topic, event, payload = {}, namespace: nil)
+        call("publish", namespace, topic: Codec.identifier("topic", topic),
+                                   event: Codec.identifier("event", event),
+                                   payload: Codec.dump(payload))
+        nil
+      end
+
+      # Returns the id of the job. The options are those of the manual's page "Jobs".
+      def enqueue(queue, kind, payload = {}, group: nil, run_at: nil, priority: nil, key: nil,
+                  once: nil, namespace: nil)
+        names = { queue:, kind:, grp: group, key:, once: }.compact
+        names = names.to_h { |name, value| [name, Codec.identifier(name, value)] }
+        call("enqueue", namespace, **names, payload: Codec.dump(payload), priority:,
+                                            run_at: run_at&.to_time&.iso8601(6))
+      end
+
+      private
+
+      def call(function, namespace, **arguments)
+        namespace = namespace.nil? ? Tenant.current : Tenant.check(namespace)
+        arguments = arguments.merge(namespace:).compact
+        list = arguments.each_key.with_index(1).map { |name, at| "#{name} => $#{at}" }.join(", ")
+        query("SELECT waxwing.#{function}(#{list})#{'::text' if function == 'publish'}", arguments)
+      end
+
+      def query(sql, arguments)
+        ActiveRecord::Base.connection_pool.with_connection do |connection|
+          check(connection)
+          # Unlike select_value, this bypasses the query cache.
+          connection.exec_query(sql, "Waxwing", arguments.values).rows.dig(0, 0)
+        end
+      rescue ActiveRecord::StatementInvalid => e
+        raise unless e.message.start_with?("PG::InvalidSchemaName")
+
+        raise Error.new("the application's database lacks the schema waxwing",
+                        code: "no_database", hint: "run `waxwing database migrate` with its URL")
+      end
+
+      def check(connection)
+        return if connection.adapter_name.match?(/postg/i)
+
+        raise Error.new("jobs and messages in a transaction need PostgreSQL",
+                        code: "no_database", hint: "Active Record uses #{connection.adapter_name}")
+      end
+    end
+  end
+end

@@ -1,0 +1,29 @@
+# frozen_string_literal: true
+
+require_relative "codec"
+
+module Waxwing
+  # The current tenant: the namespace of the job or handler call that runs in this fiber.
+  module Tenant
+    module_function
+
+    def current = Thread.current[:waxwing_tenant]
+
+    def with(namespace)
+      before = current
+      Thread.current[:waxwing_tenant] = namespace
+      yield
+    ensure
+      Thread.current[:waxwing_tenant] = before
+    end
+
+    # The text of a namespace. An empty one must not stand for the default namespace.
+    def check(namespace)
+      name = Codec.identifier("namespace", namespace)
+      return name if name.match?(/\A[!-~]{1,1024}\z/)
+
+      raise SettingError.new("namespace", "#{name[0, 40].inspect} is no name; pass a tenant or nil")
+    end
+  end
+  private_constant :Tenant
+end
