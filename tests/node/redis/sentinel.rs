@@ -1,7 +1,7 @@
 //! Tests of Sentinel clients, and of the health checks of load balancers for Redis.
 
 use std::net::{Ipv4Addr, SocketAddr};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::ports::Ports;
@@ -79,7 +79,7 @@ async fn switch_announces_names_from_other_nodes() {
             listener.expect(&array(b'*', &[b"message", b"+switch-master", text.as_bytes()])).await;
         }
     };
-    let killed = Instant::now();
+    let killed = tokio::time::Instant::now();
     cluster.kill("a").await;
     expect_switch(&a, &b).await;
     assert!(killed.elapsed() >= Duration::from_secs(3), "ioredis needs time to reconnect");
