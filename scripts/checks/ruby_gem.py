@@ -6,6 +6,7 @@
 calls      The gem's tests that need nodes, with each Ruby of the variable RUBIES.
 failover   Four processes with eight threads each publish with keys through a drain and a kill.
            Each confirmed message arrives once.
+idle       A publish without a key moves on after the node of its idle connection was killed.
 """
 
 from __future__ import annotations
@@ -120,5 +121,19 @@ def failover(program: Path) -> None:
         print(f"{len(confirmed)} confirmed messages have arrived once")
 
 
+def idle(program: Path) -> None:
+    with app_nodes(program, APP) as (nodes, app):
+        script = '$stdout.sync = true; puts Waxwing.client.publish("a", "b").id while gets'
+        command = ["ruby", "-I", "lib", "-r", "waxwing", "-e", script]
+        variables, pipe = {**ENVIRONMENT, "WAXWING_APP": app}, subprocess.PIPE
+        with subprocess.Popen(command, 0, cwd=GEM, env=variables, stdin=pipe, stdout=pipe) as ruby:
+            assert ruby.stdin
+            assert ruby.stdout
+            for node in nodes:
+                ruby.stdin.write(b"\n")
+                expect(f"a publish reaches {node.name}", ruby.stdout.readline())
+                node.kill()
+
+
 if __name__ == "__main__":
-    sys.exit(main({"calls": calls, "failover": failover}, __doc__))
+    sys.exit(main({"calls": calls, "failover": failover, "idle": idle}, __doc__))

@@ -56,6 +56,15 @@ class TransportTest < Minitest::Test
     end
   end
 
+  def test_incomplete_publish_reaches_the_next_node
+    listener = TCPServer.new("127.0.0.1", 0)
+    Thread.new { listener.accept.tap { _1.read(1) }.close }
+    urls = ["http://127.0.0.1:#{listener.addr[1]}", server { [200, OK] }.url]
+    assert_equal "1", Waxwing::Http.new(urls).publish("a", "x" * (20 << 20)).id
+  ensure
+    listener.close
+  end
+
   def test_silent_node_leaves_time_for_others
     waxwing = client(silent = server { Queue.new.pop }, server { [200, OK] })
     2.times { assert_equal "1", waxwing.publish("a", "b", once: _1).id }

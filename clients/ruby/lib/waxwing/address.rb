@@ -15,7 +15,7 @@ module Waxwing
 
       new(url.scheme == "https", url.hostname.downcase, url.port, url.path.chomp("/"))
     rescue URI::InvalidURIError
-      reason = "#{text.inspect} is no address of a node; write http://127.0.0.1:7402"
+      reason = "#{text.inspect} is not a node's address; write http://127.0.0.1:7402"
       raise SettingError.new("nodes", reason)
     end
 

@@ -40,7 +40,7 @@ module Waxwing
 
     # Like `find`, with an error that names what the variable is needed for.
     def self.find!(purpose)
-      find or raise SettingError.new(VARIABLE, "it is not set, and has #{purpose}; #{COPY}")
+      find or raise SettingError.new(VARIABLE, "it is not set, but has #{purpose}; #{COPY}")
     end
 
     def self.read_dotenv

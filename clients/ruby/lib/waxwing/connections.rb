@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require "io/wait"
 require_relative "faults"
 
 module Waxwing
@@ -14,6 +15,10 @@ module Waxwing
     class Connection < Net::HTTP
       attr_accessor :tls
 
+      # Whether the node has closed this idle connection. Net::HTTP raises an error for that if the
+      # node was killed, which would look like a lost answer.
+      def ended? = started? && (@socket.closed? || @socket.io.to_io.wait_readable(0))
+
       private
 
       def connect
@@ -21,6 +26,18 @@ module Waxwing
         super
       rescue *Faults::OF_NETWORK => e
         raise Unreached, e
+      end
+    end
+
+    # A request that knows whether a node can have received all of it.
+    class Request < Net::HTTPGenericRequest
+      def sent? = @sent
+
+      def exec(...)
+        super
+        @sent = true
+      rescue Errno::EPIPE, Errno::ECONNRESET, OpenSSL::SSL::SSLError
+        nil # If a body is too long, the node answers before it has read all of it.
       end
     end
 
@@ -32,6 +49,7 @@ module Waxwing
     # Sends a request, with the seconds for connecting and sending, and for the answer.
     def request(address, request, seconds, answer_seconds)
       connection = @lock.synchronize { idle[address].pop } || create(address)
+      finish(connection) if connection.ended?
       connection.open_timeout = connection.write_timeout = seconds
       connection.read_timeout = answer_seconds
       connection.start unless connection.started?

@@ -14,10 +14,14 @@ module Waxwing
     Memory = Struct.new(:messages, :keys, :presences, :removed)
     private_constant :Memory
 
+    # What Outbox.enqueue has received: hashes with :queue, :kind, :payload and the options.
+    attr_reader :jobs
+
     def initialize
       super("http://fake.invalid", app: "", key: "", secret: "fake" * 8, issuer: "fake")
       @pages = ["http://fake.invalid"]
       @memories = Hash.new { |all, name| all[name] = Memory.new([], {}, {}, []) }
+      @jobs = []
       @lock = Mutex.new
     end
 
@@ -68,6 +72,17 @@ module Waxwing
         it.presences.delete_if { |(of, key, _), _| key == user && (!topic || of == topic.to_s) }
       end
       []
+    end
+
+    # Takes a call of Outbox at once, whether or not its transaction commits.
+    def record(function, arguments)
+      arguments => { payload: }
+      if function == "publish"
+        return publish(arguments[:topic], payload, **arguments.slice(:event, :namespace))
+      end
+
+      job = arguments.transform_keys(grp: :group).merge(payload: Codec.parse(payload))
+      @lock.synchronize { (@jobs << job).size }
     end
 
     private

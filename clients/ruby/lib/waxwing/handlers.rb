@@ -87,12 +87,20 @@ module Waxwing
         bounds.each_slice(2).map { |from, to| list.byteslice(from...to) }
       end
 
+      # Refuses a page, and lets a job wait for another attempt.
+      def foreign
+        text = "this process serves only the tenant #{Tenant.only}"
+        refuse("other_tenant", text).merge(error: text)
+      end
+
       def answer(row)
         return refuse("bad_payload", "the payload has too many levels, or invalid text") unless row
         return if row["type"] == "probe"
 
         call = Call.new(**row.transform_keys(&:to_sym).slice(*Call.members))
         call.payload = row["data"].unpack1("m") if row.key?("data")
+        return foreign if Tenant.only && call.namespace != Tenant.only
+
         result = Tenant.with(call.namespace) { yield call }
         return result if result.nil? || result.is_a?(Hash)
 

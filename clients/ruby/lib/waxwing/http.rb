@@ -46,7 +46,7 @@ module Waxwing
 
     # All addresses for pages, if WAXWING_APP has several.
     def pages_urls
-      reason = "it is not set, and has the address for pages; #{App::COPY}"
+      reason = "it is not set, but has the address for pages; #{App::COPY}"
       @pages&.dup or raise SettingError.new(App::VARIABLE, reason)
     end
 
@@ -196,7 +196,7 @@ module Waxwing
     def namespace_of(namespace)
       return Tenant.check(namespace) unless namespace.nil?
 
-      @namespace || (Tenant.current if @follows_tenant)
+      @namespace || (@follows_tenant ? Tenant.current : Tenant.only)
     end
 
     def message_of(message)

@@ -5,10 +5,10 @@ require_relative "codec"
 module Waxwing
   # Runs the jobs that nodes push, and builds their answers.
   #
-  # Invariant: nodes repeat a job of Active Job only if Active Job could not handle its end. So
-  # `retry_on` alone decides about exceptions.
+  # Invariant: nodes repeat a job of Active Job only if its run was interrupted, its class is
+  # unknown, or its retry was not enqueued.
   module Jobs
-    # The database keeps no more of an error.
+    # The longest error text that the database keeps.
     ERROR_LENGTH_MAX = 2000
 
     # Active Job has decided on a retry, but could not enqueue it.

@@ -5,6 +5,11 @@ require_relative "tenant"
 module Waxwing
   # Messages and jobs that commit with the transaction of ActiveRecord::Base.
   module Outbox
+    # The codes of errors by SQLSTATE.
+    CODES = { "WX400" => "invalid", "WX403" => "forbidden", "WX413" => "payload_too_large",
+              "3F000" => "no_schema", "42883" => "no_schema" }.freeze
+    private_constant :CODES
+
     class << self
       # The nodes publish the message after the commit.
       def publish(topic, event, payload = {}, namespace: nil)
@@ -28,6 +33,8 @@ module Waxwing
       def call(function, namespace, **arguments)
         namespace = namespace.nil? ? Tenant.current : Tenant.check(namespace)
         arguments = arguments.merge(namespace:).compact
+        return Waxwing.client.record(function, arguments) if Waxwing.client.is_a?(Fake)
+
         list = arguments.each_key.with_index(1).map { |name, at| "#{name} => $#{at}" }.join(", ")
         query("SELECT waxwing.#{function}(#{list})#{'::text' if function == 'publish'}", arguments)
       end
@@ -39,10 +46,18 @@ module Waxwing
           connection.exec_query(sql, "Waxwing", arguments.values).rows.dig(0, 0)
         end
       rescue ActiveRecord::StatementInvalid => e
-        raise unless e.message.start_with?("PG::InvalidSchemaName")
+        raise refusal(e.cause.try(:result)) || e
+      end
 
-        raise Error.new("the application's database lacks the schema waxwing",
-                        code: "no_database", hint: "run `waxwing database migrate` with its URL")
+      def refusal(result)
+        code = CODES[result&.error_field(PG::PG_DIAG_SQLSTATE)] or return
+        if code == "no_schema"
+          return Error.new("the application's database lacks the functions of Waxwing",
+                           code:, hint: "run `waxwing dev --database URL` or `waxwing database " \
+                                        "migrate`; in a test, use Waxwing::Fake")
+        end
+        Error.new(result.error_field(PG::PG_DIAG_MESSAGE_PRIMARY),
+                  code:, hint: result.error_field(PG::PG_DIAG_MESSAGE_HINT).to_s)
       end
 
       def check(connection)

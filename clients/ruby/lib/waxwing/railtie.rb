@@ -16,14 +16,19 @@ module Waxwing
       ActiveSupport.on_load(:action_view) { include Turbo::Helper }
       file = app.root.join("config/cable.yml")
       cable = (app.config_for(file) if file.exist? && file.read.include?("waxwing")) || {}
-      turbo = config.waxwing_turbo = Turbo.new(cable)
       next unless cable[:adapter] == "waxwing"
+
+      if cable[:channel_prefix].present?
+        reason = "pages receive no stream with a prefix; remove it from config/cable.yml"
+        raise SettingError.new("channel_prefix", reason)
+      end
+      Tenant.only = cable[:namespace].presence&.then { Tenant.check(_1) }
 
       # Tasks such as assets:precompile run without the variable.
       next ::Rails.logger.warn("waxwing: #{App::VARIABLE} is not set; #{App::COPY}") unless App.find
 
-      config.action_cable.url ||= turbo.cable_url
-      config.turbo.signed_stream_verifier_key ||= turbo.secret if config.respond_to?(:turbo)
+      config.action_cable.url ||= Turbo.cable_url
+      config.turbo.signed_stream_verifier_key ||= Turbo.secret if config.respond_to?(:turbo)
     end
   end
 end

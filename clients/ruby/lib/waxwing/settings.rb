@@ -52,7 +52,7 @@ module Waxwing
         found = contents.fetch(:key_file, key.to_s).b.strip
         next found if found.match?(KEY_FORM)
 
-        reason = "it is too long, or has a space, a line break or a letter that no key has"
+        reason = "it is too long, or has a character that no key has; copy the key again"
         raise SettingError.new(contents.keys.first || :key, reason)
       end
     end
@@ -91,7 +91,7 @@ module Waxwing
 
       { cert: own, key:, extra_chain_cert: chain }
     rescue OpenSSL::PKey::PKeyError, ArgumentError
-      raise SettingError.new("cert, cert_key", "they are no certificate with its key")
+      raise SettingError.new("cert, cert_key", "pass a certificate and its key in PEM format")
     end
 
     def certificates(name, pem)

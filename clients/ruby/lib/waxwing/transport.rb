@@ -125,11 +125,12 @@ module Waxwing
 
     def attempt(address, request, seconds, answer_seconds)
       answer_seconds = [answer_seconds, request.patience].max
-      response = @connections.request(address, build(address, request), seconds, answer_seconds)
+      built = build(address, request)
+      response = @connections.request(address, built, seconds, answer_seconds)
       value(address, response, request)
     rescue *Faults::OF_NETWORK => e
       try_last(address)
-      raise Unreached, e if request.kind == :repeatable || Faults.unprocessed?(e)
+      raise Unreached, e if request.kind == :repeatable || !built.sent? || Faults.unprocessed?(e)
 
       reason, step = Faults.diagnose(e)
       raise Faults.unknown_outcome("#{address}: #{reason}", step)
@@ -144,9 +145,9 @@ module Waxwing
                   "accept" => "application/json", "accept-encoding" => "identity",
                   "content-type" => "application/json", **request.headers }
       headers["authorization"] = "Bearer #{key}" unless key.empty?
-      Net::HTTPGenericRequest.new(request.verb, !request.body.nil?, true,
-                                  address.path + request.path, headers)
-                             .tap { _1.body = request.body }
+      Connections::Request.new(request.verb, !request.body.nil?, true,
+                               address.path + request.path, headers)
+                          .tap { _1.body = request.body }
     end
 
     def value(address, response, request)

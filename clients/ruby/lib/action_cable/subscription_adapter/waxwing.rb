@@ -1,24 +1,17 @@
 # frozen_string_literal: true
 
 require "action_cable"
+require "securerandom"
 require "waxwing"
-require "waxwing/turbo"
 
 module ActionCable
   module SubscriptionAdapter
     # Sends broadcasts to the nodes, which hold the sockets of the pages.
     class Waxwing < Base
-      def initialize(server)
-        super
-        cable = server.config.cable
-        if cable[:channel_prefix].present?
-          reason = "pages receive no stream with a prefix; remove it from config/cable.yml"
-          raise ::Waxwing::SettingError.new("channel_prefix", reason)
-        end
-        @turbo = ::Waxwing::Turbo.new(cable)
+      # The key lets the client repeat the broadcast on another node.
+      def broadcast(stream, payload)
+        ::Waxwing.client.publish(stream, payload, confirm: "cluster", once: SecureRandom.uuid)
       end
-
-      def broadcast(stream, payload) = @turbo.broadcast(stream, payload)
 
       # Action Cable calls this in a pool of threads that would hide an exception.
       def subscribe(stream, *)
