@@ -1,4 +1,4 @@
-// Tests of Rails and Turbo, with the settings and the adapter of docs/recipes/rails.md.
+// Tests of Rails and Turbo, with the settings and the adapter of rails-without-gem.md.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { parseEnv } from "node:util";

@@ -78,7 +78,7 @@ export class Setup {
    * @param {string} language
    */
   blocks(recipe, language) {
-    const text = readFileSync(here(`../../../docs/recipes/${recipe}.md`), "utf8");
+    const text = readFileSync(here(recipe === "rails" ? "rails-without-gem.md" : `../../../docs/recipes/${recipe}.md`), "utf8");
     return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "gms"))]
       .map(([, code]) => code.replace("7403", this.balancerPorts + FRONTS.indexOf("redis")));
   }

@@ -1,0 +1,4 @@
+# frozen_string_literal: true
+
+# One run of a job.
+class Run < ApplicationRecord; end
