@@ -159,6 +159,7 @@ mod tests {
             ("clients/go/client.go", "\"waxwing-go/"),
             ("clients/python/pyproject.toml", "\nversion = \""),
             ("clients/python/src/waxwing_client/session/session.py", "\"waxwing-python/"),
+            ("clients/ruby/lib/waxwing/version.rb", "VERSION = \""),
             ("clients/typescript/package.json", "\"version\": \""),
             ("clients/typescript/package-lock.json", "\"version\": \""),
             ("clients/typescript/package-lock.json", LOCKED),

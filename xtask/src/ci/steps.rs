@@ -178,6 +178,13 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("typescript", "the client for Node.js and browsers", typescript).node_client(Built),
     check("python", "the Python client", || run("clients/python/scripts/check.sh")),
     check("go", "the Go client", || run("clients/go/scripts/check.sh")).needs(&["build", "apt"]),
+    check("ruby", "the gem, with Debian's Ruby and the current one", ruby),
+    check("rails", "the recipe for Rails in a new application", || {
+        python("scripts/checks/rails_recipe.py")
+    })
+    .if_changed("scripts/checks/rails_recipe clients/ruby/lib/ docs/recipes/rails.md"),
+    check("java", "the example in Java through a drain and a kill", java)
+        .if_changed("scripts/checks/java_example.py examples/java/ docs/other-languages.md"),
     check("browsers", "phoenix.js, supabase-js, pages", browsers)
         .if_changed("scripts/checks/web-clients/"),
     check("production", "the starters on one host and on a platform", production)
@@ -306,6 +313,11 @@ const DEBIAN: &[Need] = &[
         "command -v puma && ruby -r rails -r active_record -r active_job -r sqlite3 -e ''",
         "puma ruby-railties ruby-activerecord ruby-activejob ruby-sqlite3",
     ),
+    // For the gem.
+    required(
+        "command -v rubocop && command -v bundle && ruby -r minitest -r pg -e ''",
+        "rubocop ruby-bundler ruby-minitest ruby-pg",
+    ),
     // For the Go client.
     suite::GO,
     suite::GO_GRPC,
@@ -341,6 +353,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/database_workers.py scripts/checks/clients/sentinel.py \
     scripts/checks/clients/sentinel_clients.py scripts/checks/clients/sentinel_servers.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py scripts/checks/sick_nodes.py \
+    scripts/checks/ruby_gem.py scripts/checks/rails_recipe.py scripts/checks/java_example.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
     scripts/checks/contract.py scripts/checks/client_contract scripts/checks/alerts.py \
     scripts/checks/deploy_rollback.py scripts/checks/deploy_kubernetes.py \
@@ -348,7 +361,8 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
 
 /// The modules that follow the rules of the client for Node.js.
 const LINTED_MODULES: &str = "scripts/checks/frameworks/*.mjs scripts/checks/client_contract/*.mjs \
-    scripts/checks/recipes/*.mjs scripts/checks/untidy/**/*.mjs scripts/checks/gateways.mjs \
+    scripts/checks/rails_recipe/*.mjs scripts/checks/recipes/*.mjs \
+    scripts/checks/untidy/**/*.mjs scripts/checks/gateways.mjs \
     scripts/bench/clients/*.mjs";
 
 /// Returns the program under test.
@@ -590,6 +604,27 @@ fn site() -> Result<()> {
 
 fn frameworks() -> Result<()> {
     with_node("scripts/checks/frameworks/run.mjs")
+}
+
+fn ruby() -> Result<()> {
+    let (mut rubies, current) = (OsString::from("ruby"), target("ci/ruby/bin/ruby"));
+    if conda_program("ruby", &format!("test -x '{}'", current.display())).is_some() {
+        rubies.extend([":".as_ref(), current.as_os_str()]);
+    } else {
+        println!("the current Ruby: not run (install micromamba)");
+    }
+    script("clients/ruby/scripts/check.sh").args(env::split_paths(&rubies)).run()?;
+    python_script("scripts/checks/ruby_gem.py").arg(node()).env("RUBIES", rubies).run()
+}
+
+fn java() -> Result<()> {
+    // Runs without this step don't need these packages.
+    apt::install(&[optional(
+        "command -v javac && command -v grpc_java_plugin && test -e /usr/share/java/grpc-api.jar",
+        "default-jdk-headless libgrpc-java libprotobuf-java protobuf-compiler-grpc-java-plugin \
+         libnetty-java libguava-java libperfmark-java libgeronimo-annotation-1.3-spec-java",
+    )])?;
+    python("scripts/checks/java_example.py")
 }
 
 fn contract(options: &str) -> Result<()> {
