@@ -31,6 +31,13 @@ from ruby_gem import GEM, app_nodes
 HERE = Path(__file__).resolve().parent
 RECIPE = (GEM.parents[1] / "docs/recipes/rails.md").read_text()
 BLOCKS = re.findall(r"^```\w+\n(.*?)^```$", RECIPE, re.S | re.M)
+OWN_FILES = {
+    ".": ["jobs_test.rb", "redis_test.rb", "tenant.rb"],
+    "app/controllers": ["orders_controller.rb"],
+    "app/jobs": ["counting_job.rb", "receipt_job.rb"],
+    "app/models": ["order.rb", "run.rb"],
+    "db": ["schema.rb"],
+}
 SKIPPED = (
     "bundle git javascript sprockets spring listen bootsnap action-mailer action-mailbox "
     "action-text active-storage system-test jbuilder webpack-install"
@@ -66,7 +73,9 @@ def create(program: Path, folder: Path) -> Path:
     run_script(commit, clone, {})
     skips = " ".join(f"--skip-{it}" for it in SKIPPED.split())
     run_script(f"rails new shop --database postgresql {skips}", folder, {})
-    shutil.copytree(HERE / "rails_recipe", shop, dirs_exist_ok=True)
+    for place, names in OWN_FILES.items():
+        for name in names:
+            shutil.copy(HERE / "rails_recipe" / name, shop / place)
     (shop / "turbo/lib").mkdir(parents=True)
     (shop / "turbo/turbo-rails.gemspec").write_text(TURBO_GEM)
     shutil.copy(HERE / "frameworks/rails/lib/turbo.rb", shop / "turbo/lib/turbo-rails.rb")

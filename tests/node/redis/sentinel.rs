@@ -79,10 +79,13 @@ async fn switch_announces_names_from_other_nodes() {
             listener.expect(&array(b'*', &[b"message", b"+switch-master", text.as_bytes()])).await;
         }
     };
-    let killed = tokio::time::Instant::now();
+    let killed = c.clock().now();
     cluster.kill("a").await;
     expect_switch(&a, &b).await;
-    assert!(killed.elapsed() >= Duration::from_secs(3), "ioredis needs time to reconnect");
+    assert!(
+        c.clock().now().since(killed) >= Duration::from_secs(3),
+        "ioredis needs time to reconnect"
+    );
     let drain = b.drain(Duration::from_secs(20));
     within("b drains", async { tokio::join!(expect_switch(&b, &c), drain) }).await;
 }

@@ -26,7 +26,7 @@ fn gate_adds_only_steps_of_changed_scripts() {
     ] {
         let plan = Plan::gate(&[file.to_owned()], |_| has_passed);
         assert_eq!(names(&plan, |it| it.when != When::Gate), wanted, "{file}");
-        assert_eq!(plan.steps.iter().filter(|it| it.when == When::Gate).count(), 15);
+        assert_eq!(plan.steps.iter().filter(|it| it.when == When::Gate).count(), 16);
     }
 }
 
