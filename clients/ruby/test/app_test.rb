@@ -55,6 +55,12 @@ class AppTest < Minitest::Test
     end
   end
 
+  def test_unused_parts_of_address_are_refused
+    %w[http://ann:word@a.example.com http://a.example.com/?key=word].each do |url|
+      refute_includes assert_code("invalid") { Waxwing::Http.new(url) }.message, "word@"
+    end
+  end
+
   def test_wrong_setting_is_named
     { "nodes" => [["ftp://a"], {}], "key" => [[], { key: "a b" }], "ca" => [[], { ca: __FILE__ }],
       "key_file" => [[], { key_file: "/missing" }], "timeout" => [[], { timeout: "4" }],

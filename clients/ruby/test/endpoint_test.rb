@@ -11,7 +11,7 @@ class EndpointTest < Minitest::Test
     @calls = []
     @routes.join("room:*") do |call|
       @calls << call
-      Waxwing::Handlers.refuse("stranger") unless call.user == "ann"
+      call.user == "ann" || Waxwing::Handlers.refuse("stranger")
     end
   end
 
@@ -47,8 +47,14 @@ class EndpointTest < Minitest::Test
     assert_equal(["bad_payload", nil], answers.map { _1.dig("response", "reason") })
   end
 
-  def test_false_does_not_accept
-    @routes.join("hall") { false }
+  def test_only_an_explicit_answer_accepts
+    result = nil
+    @routes.join("hall") { result }.event("hall", "*") { result }
+    %w[join event].product([nil, false, true]).each do |type, value|
+      result = value
+      assert_equal value ? "ok" : "error", post({ type:, topic: "hall" })["status"], [type, value]
+    end
+    result = Object.new
     assert_raises(TypeError) { post(join(topic: "hall")) }
   end
 

@@ -22,6 +22,7 @@ class TokensTest < Minitest::Test
   def test_unusable_token_is_refused
     assert_raises(Waxwing::TokenTooLongError) { client.token("ann", info: { a: "x" * 8000 }) }
     assert_raises(TypeError) { client.token(Object.new) }
+    assert_raises(TypeError) { client.token("ann", subscribe: { room: 1 }) }
     assert_code("invalid") { client.token("ann", expires: Time.now + 60) }
     assert_code("") { client.token("ann", subscribe: Array.new(257, "a")) }
     assert_code("") { Waxwing::Http.new(secret: "short", issuer: "login").token("ann") }

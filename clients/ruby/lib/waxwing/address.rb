@@ -13,6 +13,10 @@ module Waxwing
       is_valid = url.is_a?(URI::HTTP) && url.hostname && url.port.between?(1, 65_535)
       raise URI::InvalidURIError unless is_valid
 
+      if url.userinfo || url.query || url.fragment
+        raise SettingError.new("nodes", "an address has a user, ? or #; remove it, and pass key:")
+      end
+
       new(url.scheme == "https", url.hostname.downcase, url.port, url.path.chomp("/"))
     rescue URI::InvalidURIError
       reason = "#{text.inspect} is not a node's address; write http://127.0.0.1:7402"

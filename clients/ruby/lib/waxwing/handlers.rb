@@ -102,10 +102,14 @@ module Waxwing
         return foreign if Tenant.only && call.namespace != Tenant.only
 
         result = Tenant.with(call.namespace) { yield call }
-        return result if result.nil? || result.is_a?(Hash)
+        return result if result.is_a?(Hash)
+        unless [nil, false, true].include?(result)
+          raise TypeError, "the handler returns a #{result.class}; return true, accept or refuse"
+        end
+        return unless %w[join event].include?(call.type)
 
-        # A result such as false must not accept the call.
-        raise TypeError, "the handler returns a #{result.class}; return nil, accept or refuse"
+        # A lookup that finds nothing returns nil, so nil must not accept.
+        result ? accept : refuse("refused", "the handler has returned #{result.inspect}")
       end
     end
   end

@@ -22,6 +22,8 @@ module Waxwing
         reason = "pages receive no stream with a prefix; remove it from config/cable.yml"
         raise SettingError.new("channel_prefix", reason)
       end
+      unused = cable.keys - %i[adapter namespace channel_prefix]
+      ::Rails.logger.warn("waxwing: the gem ignores #{unused.join(', ')} of #{file}") if unused.any?
       Tenant.only = cable[:namespace].presence&.then { Tenant.check(_1) }
 
       # Tasks such as assets:precompile run without the variable.

@@ -6,10 +6,10 @@ require_relative "jobs"
 module Waxwing
   # Passes each call to the first block whose type, pattern and event match.
   #
-  #   routes.join("room:*") { |call| Handlers.refuse("stranger") unless member?(call.user) }
+  #   routes.join("room:*") { |call| member?(call.user) }
   #
-  # A block for a join or an event returns Handlers.accept, Handlers.refuse, or nil to accept.
-  # Without a route, these calls are refused with the reason "no_route".
+  # A block for a join or an event accepts it with true or Handlers.accept. It refuses with nil,
+  # false or Handlers.refuse. A call without a route is refused with the reason "no_route".
   class Routes
     # The calls whose answer decides nothing.
     NOTICES = %w[leave occupied vacated member_added member_removed].freeze

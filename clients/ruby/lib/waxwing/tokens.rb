@@ -23,7 +23,9 @@ module Waxwing
 
     def token(user, subscribe: nil, publish: nil, presence: nil, lease: nil, expires: 3600,
               info: nil, namespace: nil, audience: "waxwing", claims: {})
-      rights = { subscribe:, publish:, presence:, lease: }.compact.transform_values { Array(_1) }
+      rights = { subscribe:, publish:, presence:, lease: }.compact.to_h do |right, patterns|
+        [right, [patterns].flatten.map { Codec.identifier(right, _1) }]
+      end
       check_count(rights.values.sum(&:size))
       now = Time.now.to_i
       payload = { iss: @issuer, aud: audience, iat: now, exp: now + seconds(expires), namespace:,
