@@ -99,3 +99,16 @@ async fn transaction_without_right_is_discarded() {
         assert_eq!(redis.line().await, line);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_name_needs_a_right_to_subscribe() {
+    let mut keys = Keys::default();
+    let cases = [("publish = [\"*\"]", "-NOPERM"), ("subscribe = [\"room:*\"]", "*3")];
+    let cases = cases.map(|(rights, start)| (keys.add("default", rights), start));
+    let node = TestNode::ready(keys.config("a")).await;
+    for (key, start) in cases {
+        let mut redis = Caller::with_key(&key).redis(&node).await.unwrap();
+        let reply = redis.first_line(&["SUBSCRIBE", &format!("room:{}", "x".repeat(1_024))]).await;
+        assert!(reply.starts_with(start), "{reply}");
+    }
+}
