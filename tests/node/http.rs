@@ -14,7 +14,8 @@ use std::net::SocketAddr;
 
 use cluster_tests::caller::Caller;
 use cluster_tests::http::{self, Response};
-use cluster_tests::in_process::TestNode;
+use cluster_tests::in_process::{TestNode, metrics};
+use cluster_tests::sse::EventSource;
 use cluster_tests::wait::{until, within};
 use serde_json::Value;
 use waxwing_config::Config;
@@ -99,6 +100,20 @@ async fn pages_have_their_type_and_content() {
         assert!(!response.head.contains("access-control"), "{response:?}");
         assert_eq!(send(&node, &format!("HEAD {path}"), "", "").await.body, "", "{path}");
     }
+}
+
+#[tokio::test]
+async fn task_gauge_follows_connections() {
+    const CONNECTIONS: f64 = 100.0;
+    let node = TestNode::start().await;
+    let tasks = async || metrics(&node).await.sum("waxwing_tasks", &[]);
+    let mut streams = Vec::new();
+    while (streams.len() as f64) < CONNECTIONS {
+        streams.push(EventSource::open(address(&node), "/v1/topics/a/presence", "").await);
+    }
+    assert!(tasks().await > CONNECTIONS);
+    drop(streams);
+    until("the tasks have ended", async || tasks().await < CONNECTIONS).await;
 }
 
 #[tokio::test]

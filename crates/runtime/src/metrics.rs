@@ -92,6 +92,7 @@ pub mod names {
     pub const LIMIT_REJECTIONS: &str = "waxwing_limit_rejections_total";
     pub const GUARD_DISCONNECTS: &str = "waxwing_guard_disconnects_total";
     pub const AUTH_FAILURES: &str = "waxwing_auth_failures_total";
+    pub const TASKS: &str = "waxwing_tasks";
     pub const TASK_RESTARTS: &str = "waxwing_task_restarts_total";
     pub const TASK_DELAY: &str = "waxwing_task_delay_seconds";
     pub const LOG_DROPPED: &str = "waxwing_log_lines_dropped_total";
@@ -477,6 +478,7 @@ pub const TABLE: &[Metric] = {
             "Connections that the node ended because they broke a rule of HTTP or HTTP/2.",
         ),
         row(n::AUTH_FAILURES, Counter, &["front", "reason"], "Rejected credentials."),
+        row(n::TASKS, Gauge, &[], "Running tasks of the node, including those that serve clients."),
         row(n::TASK_RESTARTS, Counter, &["task"], "Tasks restarted after they ended."),
         row(
             n::TASK_DELAY,

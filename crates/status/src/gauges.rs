@@ -22,6 +22,10 @@ const STATES: [MemberState; 5] = [
     MemberState::Down,
 ];
 
+pub(super) fn set_tasks(count: usize) {
+    gauge!(names::TASKS).set(count as f64);
+}
+
 pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::BUILD_INFO, "version" => inputs.node.version.clone()).set(1.0);
     gauge!(names::INSECURE).set(f64::from(u8::from(inputs.node.insecure())));

@@ -196,6 +196,7 @@ impl StatusHandle {
         let refresh = || {
             let inputs = self.gather();
             gauges::set(&inputs, &self.report_of(&inputs));
+            gauges::set_tasks(self.shared.deps.supervisor.task_count());
             self.set_usage_metrics();
         };
         exporter.render(refresh, |peer| members.iter().any(|it| it.name.as_str() == peer))

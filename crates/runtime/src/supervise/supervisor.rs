@@ -377,6 +377,11 @@ impl Supervisor {
         self.shared.rows.lock().values().cloned().chain(sessions).collect()
     }
 
+    /// The number of running tasks, including those without a row in the status.
+    pub fn task_count(&self) -> usize {
+        self.shared.tracker.len()
+    }
+
     /// Completes when every task has ended. Cancel `shutdown` first.
     pub async fn all_ended(&self) {
         self.shared.tracker.close();
