@@ -44,9 +44,11 @@ Usage: cargo xtask soak MINUTES SEED                five nodes, a mixed load and
 
 The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
 
-The first form writes target/soak/SEED.json, and keeps the histories that break a guarantee in
-target/soak/histories. Its one-way cuts need root. `restart` needs `npm ci` in
-scripts/checks, and `crowd` needs 11,000 open files.
+The first form reports the memory, tasks and open files of one node, and exits with 1 if they keep
+growing. That check needs 15 minutes or more. The run writes target/soak/SEED.json, and keeps the
+histories that break a guarantee in target/soak/histories. Its one-way cuts need root.
+
+`restart` needs `npm ci` in scripts/checks, and `crowd` needs 11,000 open files.
 
 RATE is in messages per second. Its default is half of the highest rate without a gap.
 

@@ -12,7 +12,7 @@ use cluster_tests::workload::{self, Away, NodeControl, Phase, Profile, Workload}
 use tokio::task::JoinSet;
 
 use crate::sessionless;
-use crate::testbed::{NODES, Testbed};
+use crate::testbed::{NODES, SURVIVOR, Testbed};
 
 /// Each node's publisher sends about 300 messages per second.
 const PROFILE: Profile = Profile {
@@ -134,6 +134,11 @@ struct Control<'a> {
 }
 
 impl NodeControl for Control<'_> {
+    fn choose(&self, nodes: usize, rng: &mut Rng) -> [usize; 2] {
+        let node = rng.other(SURVIVOR, nodes);
+        [node, rng.other(node, nodes)]
+    }
+
     async fn kill(&self, node: usize) {
         Fault::of_node(FaultKind::Kill, node).record(self.testbed.cluster(), self.recorder, true);
         self.testbed.cluster().kill9(node);

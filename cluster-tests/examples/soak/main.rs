@@ -4,7 +4,8 @@
 //! every published message must have arrived or be covered by a gap. Then nodes restart without
 //! other faults, and the history is checked.
 //!
-//! The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
+//! The exit code is 1 if a guarantee is broken or a resource keeps growing, and 2 if the run is
+//! inconclusive.
 //!
 //! If network namespaces are available, half of the node pairs are connected directly, and their
 //! connections can be cut in one direction. Proxies connect the other pairs.
@@ -12,6 +13,7 @@
 mod load;
 mod nemesis;
 mod report;
+mod resources;
 mod sessionless;
 mod testbed;
 
@@ -28,7 +30,7 @@ use waxwing_runtime::supervise::Clock;
 
 use load::Load;
 use report::Report;
-use testbed::Testbed;
+use testbed::{SURVIVOR, Testbed};
 
 const ROUND: Duration = Duration::from_secs(75);
 
@@ -100,7 +102,11 @@ async fn soak(arguments: &Arguments) -> Report {
         for node in testbed.cluster().nodes().iter().filter(|node| node.panicked()) {
             report.violation(round, &format!("{} panicked: {}", node.name, node.log.display()));
         }
+        if let Err(error) = report.resources.sample(testbed.cluster().node(SURVIVOR)).await {
+            report.violation(round, &format!("read the resources: {error:#}"));
+        }
         eprintln!("round {round}: {}", report.line());
     }
+    report.check_growth();
     report
 }

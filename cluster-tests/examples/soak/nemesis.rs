@@ -9,7 +9,7 @@ use cluster_tests::rng::Rng;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 
-use crate::testbed::{NODES, Testbed};
+use crate::testbed::{NODES, SURVIVOR, Testbed};
 
 /// Time between the starts of two faults.
 const PAUSE_MS: std::ops::Range<usize> = 750..5_250;
@@ -93,6 +93,7 @@ fn choose(testbed: &Testbed, busy: &BTreeSet<Target>, rng: &mut Rng) -> Option<(
     // At most two nodes have a fault, so that a majority keeps running.
     let nodes = busy.iter().filter(|busy| matches!(busy, Target::Node(_))).count();
     let target = match fault.kind {
+        FaultKind::Kill if a == SURVIVOR => return None,
         FaultKind::Kill | FaultKind::Stop if nodes >= 2 => return None,
         FaultKind::Kill | FaultKind::Stop => Target::Node(a),
         _ => Target::Pair(a.min(b), a.max(b)),

@@ -10,6 +10,7 @@ use cluster_tests::history::{Kind, Op, Record};
 use serde::Serialize;
 
 use crate::nemesis::Tally;
+use crate::resources::{Resources, SAMPLES_MIN};
 
 /// Minimums of a conclusive run. The counts are for 30 minutes.
 const RATE_MIN: f64 = 5_000.0;
@@ -59,6 +60,7 @@ pub(crate) struct Report {
     gaps: BTreeMap<String, u64>,
     convergence_ms: Vec<u64>,
     detection_ms: Vec<u64>,
+    pub(crate) resources: Resources,
     violations: Vec<String>,
     not_run: Vec<String>,
     /// Reasons why the run is inconclusive.
@@ -76,6 +78,16 @@ impl Report {
 
     pub(crate) fn violation(&mut self, round: u32, what: &str) {
         self.violations.push(format!("round {round}: {what}"));
+    }
+
+    /// Call this after the last round.
+    pub(crate) fn check_growth(&mut self) {
+        let growing = self.resources.0.iter().filter(|it| it.keeps_growing());
+        self.violations.extend(growing.map(|it| format!("{}: keeps growing", it.name)));
+        if self.rounds < SAMPLES_MIN as u64 {
+            let reason = format!("it needs {SAMPLES_MIN} rounds, about 15 minutes");
+            self.not_run.push(format!("the check for growing resources: {reason}"));
+        }
     }
 
     /// Returns 0 if all guarantees were kept, 1 if one is broken, and 2 if the run is inconclusive.
@@ -199,11 +211,15 @@ impl Report {
     }
 
     pub(crate) fn line(&self) -> String {
+        let resources = self.resources.0.iter();
+        let resources =
+            resources.filter_map(|it| Some(format!("{} {}", it.name, it.samples.last()?)));
         format!(
-            "{} faults, {:.0} messages/s, {} violations",
+            "{} faults, {:.0} messages/s, {} violations; {}",
             self.faults.values().sum::<u64>(),
             self.rate(),
-            self.violations.len()
+            self.violations.len(),
+            resources.collect::<Vec<_>>().join(", ")
         )
     }
 
@@ -246,6 +262,10 @@ impl fmt::Display for Report {
         }
         row("convergence ms, p50 p99 max", quantiles(&self.convergence_ms))?;
         row("detection ms, p50 p99 max", quantiles(&self.detection_ms))?;
+        for resource in &self.resources.0 {
+            let samples: Vec<_> = resource.samples.iter().map(u64::to_string).collect();
+            row(&format!("{} after each round", resource.name), samples.join(" "))?;
+        }
         row("violations", self.violations.len().to_string())?;
         for violation in self.violations.iter().take(SHOWN) {
             writeln!(f, "    {violation}")?;

@@ -13,6 +13,8 @@ use waxwing::proxy::{Proxy, ProxyHandle};
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 pub(crate) const NODES: usize = 5;
+/// This node has all faults but kills, because a restart would hide its leaks.
+pub(crate) const SURVIVOR: usize = 0;
 const CONVERGED_WITHIN: Duration = Duration::from_secs(60);
 /// Small limits, so that holding a link for a few seconds fills its window.
 const FLAGS: &[&str] = &["--limits-payload", "64KiB", "--limits-link-window", "256KiB"];

@@ -29,6 +29,11 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(8);
 /// Kills and starts nodes.
 #[expect(async_fn_in_trait, reason = "the scenario stays on the thread of its caller")]
 pub trait NodeControl {
+    /// Chooses the node to kill, and another one for the watcher.
+    fn choose(&self, nodes: usize, rng: &mut Rng) -> [usize; 2] {
+        rng.pair(nodes)
+    }
+
     /// Kills the process of a node.
     async fn kill(&self, node: usize);
 
@@ -75,7 +80,7 @@ async fn run(
     rng: &mut Rng,
 ) -> Result<(), ClientError> {
     let room = format!("room:{name}");
-    let [node, other] = rng.pair(workload.nodes.names.len());
+    let [node, other] = control.choose(workload.nodes.names.len(), rng);
     let mut old_watcher = watch(workload, other, &format!("{name}-before"), &room).await?;
     let mut owners = Vec::new();
     for number in 0..OWNERS {
