@@ -81,10 +81,11 @@ def usable_counters(program: Path) -> list[str]:
 
 
 def build() -> Path:
-    command = ["cargo", "build", "--profile", "dist", "--locked"]
+    # Cargo locks its folder, so in a shared one the build of the packages would wait for this one.
+    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "hot-paths"
+    command = ["cargo", "build", "--profile", "dist", "--locked", "--target-dir", str(target)]
     command += ["--package", "hot-paths", "--example", "hot-paths"]
     subprocess.run(command, cwd=ROOT, check=True)
-    target = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
     return target / "dist/examples/hot-paths"
 
 
