@@ -189,9 +189,21 @@ impl Store for DiskStore {
     }
 
     fn close(&self) {
+        files::close(&self.0.dir.join(FILE), Closing(self.0.clone()));
+    }
+}
+
+/// Closes the file when it is dropped.
+///
+/// It holds the lock meanwhile. A write that is still queued would otherwise find the file in use,
+/// and the next start would report a loss for that error.
+struct Closing(Arc<Disk>);
+
+impl Drop for Closing {
+    fn drop(&mut self) {
         // A disk that hangs must not keep the node from ending.
-        if let Some(open) = self.0.open.try_lock().and_then(|mut open| open.take()) {
-            files::close(&self.0.dir.join(FILE), open);
+        if let Some(mut open) = self.0.open.try_lock() {
+            *open = None;
         }
     }
 }

@@ -36,6 +36,27 @@ async fn read_creates_no_file() {
     assert!(!dir.path().join(FILE).exists());
 }
 
+/// A node that stops can have a write in the queue of Tokio's blocking threads.
+#[tokio::test]
+async fn write_during_close_leaves_store_complete() {
+    let dir = filled().await;
+    let store = DiskStore::new(dir.path());
+    let changes = Arc::new(Changes { rows: vec![(key(9), Some(vec![]))], cleared: vec![] });
+    store.write(changes.clone()).await.unwrap();
+    for _ in 0..20 {
+        let closed = store.clone();
+        let closing = std::thread::spawn(move || closed.close());
+        let is_open = || store.0.open.try_lock().is_some_and(|it| it.is_some());
+        while !closing.is_finished() && is_open() {
+            std::thread::yield_now();
+        }
+        assert_eq!(store.write(changes.clone()).await, Ok(()));
+        closing.join().unwrap();
+        store.read(Section::Items.all()).await.unwrap();
+    }
+    assert!(!DiskStore::new(dir.path()).is_behind());
+}
+
 #[tokio::test]
 async fn damaged_file_is_kept_aside() {
     let damages: [fn(&mut Vec<u8>); 4] = [
