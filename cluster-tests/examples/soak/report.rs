@@ -83,14 +83,14 @@ impl Report {
     /// Call this after the last round.
     pub(crate) fn check_growth(&mut self) {
         let growing = self.resources.0.iter().filter(|it| it.keeps_growing());
-        self.violations.extend(growing.map(|it| format!("{}: keeps growing", it.name)));
+        self.violations.extend(growing.map(|it| format!("{} rose in each third", it.name)));
         if self.rounds < SAMPLES_MIN as u64 {
             let reason = format!("it needs {SAMPLES_MIN} rounds, about 15 minutes");
             self.not_run.push(format!("the check for growing resources: {reason}"));
         }
     }
 
-    /// Returns 0 if all guarantees were kept, 1 if one is broken, and 2 if the run is inconclusive.
+    /// Returns 1 for a broken guarantee or a growing resource, and 2 if the run is inconclusive.
     pub(crate) const fn exit_code(&self) -> u8 {
         match (self.violations.is_empty(), self.inconclusive.is_empty()) {
             (false, _) => 1,

@@ -17,10 +17,10 @@ pub(crate) struct Resource {
     pub(crate) samples: Vec<u64>,
     #[serde(skip)]
     metric: &'static str,
-    /// The metric's value for a sample of 1.
+    /// The divisor from the metric to a sample.
     #[serde(skip)]
     unit: f64,
-    /// The rise from one third of the run to the next that is no growth.
+    /// The largest tolerated rise from one third of the run to the next.
     #[serde(skip)]
     tolerance: u64,
 }
