@@ -37,6 +37,8 @@ RETURN_SECONDS = 15
 PAGE_SECONDS = 40
 #: The same with the script of 0.5.0, which waits for a silent connection until Chromium gives up.
 OLD_PAGE_SECONDS = 150
+#: When five nodes shrink to three, the two stopped nodes keep their Raft votes for 10 seconds.
+CONVERGE_SECONDS = 15
 
 
 def step(what: str) -> None:
@@ -71,7 +73,8 @@ class Nodes:
         self.kubectl("rollout status statefulset/waxwing --timeout 5m")
         pods = "get pods --selector app=waxwing --output name"
         wait_until(f"{count} pods", 120, lambda: len(self.kubectl(pods).split()) == count, 1)
-        self.kubectl(f"exec waxwing-0 -- /waxwing -q wait --members {count} --converged")
+        wait = f"wait --members {count} --converged --timeout {CONVERGE_SECONDS}s"
+        self.kubectl(f"exec waxwing-0 -- /waxwing -q {wait}")
         wait_until("a quorum", 10, lambda: ", quorum" in self.status("control status"), 1)
 
     def expect_size(self, count: int) -> None:
