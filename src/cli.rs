@@ -126,7 +126,7 @@ pub enum Command {
     Join(operate::JoinArgs),
     /// Move a node's clients to other nodes, then stop the node.
     Drain(operate::DrainArgs),
-    /// Stop a node at once, without moving its clients.
+    /// Stop a node without moving its clients.
     Leave(operate::LeaveArgs),
     /// List the cluster's members as one node sees them.
     Members(members::MembersArgs),

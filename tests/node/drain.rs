@@ -5,6 +5,7 @@ use std::time::Duration;
 use cluster_tests::in_process::{Cluster, publish, texts};
 use cluster_tests::wait::{until, within};
 use tokio::sync::mpsc;
+use waxwing_client::{Confirm, Outcome, Publish};
 use waxwing_membership::MemberState;
 
 const GRACE: Duration = Duration::from_secs(20);
@@ -135,4 +136,35 @@ async fn leave_ends_running_drain() {
         within("the drain ends", async { tokio::join!(handle.commands().leave(), drain) }).await;
     left.expect("the node leaves");
     within("the node stops", handle.ended()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leave_under_load_delivers_all_without_gap() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let (a, b) = (cluster.node("a"), cluster.node("b"));
+    let (_subscriber, mut events) = cluster.subscriber("a", "room").await;
+    let (publisher, _) = cluster.client("b").await;
+    let mut accepted = Vec::new();
+    let publishing = async {
+        loop {
+            let text = accepted.len().to_string();
+            let publish = Publish::new("room", text.as_bytes()).confirm(Confirm::Node);
+            let Ok(Outcome::Confirmed(_)) = publisher.publish(publish).await else { break };
+            accepted.push(text);
+        }
+        std::future::pending().await
+    };
+    let leaving = async {
+        let first = texts(&mut events, 10).await;
+        within("the node leaves", b.commands().leave()).await.expect("the node leaves");
+        first
+    };
+    let mut received = tokio::select! {
+        first = leaving => first,
+        never = publishing => never,
+    };
+    received.extend(texts(&mut events, accepted.len().saturating_sub(received.len())).await);
+    assert_eq!(received[..accepted.len()], accepted);
+    until("a forgets b", async || a.membership().members().iter().count() == 1).await;
+    assert_eq!(a.status().report().pubsub.gaps_total, 0);
 }

@@ -35,6 +35,7 @@ const LEAVE_TIME_MAX: Duration = Duration::from_secs(20);
 const LAST_STEP_TIME: Duration = Duration::from_millis(500);
 /// Why the node disconnects the last clients.
 const DRAINED: &str = "this node has drained";
+const LEFT: &str = "this node has left";
 
 /// The drain of this node, started or not.
 #[derive(Debug)]
@@ -85,8 +86,8 @@ impl DrainRun {
         self.begin(grace, false);
     }
 
-    /// Hands over the vote and leaves, and cuts a running drain short. Returns when the members
-    /// have been informed.
+    /// Leaves without moving the clients, and cuts a running drain short. Returns when the node is
+    /// about to close.
     pub(super) async fn leave(&self) {
         let mut progress = self.begin(Duration::ZERO, true);
         // An error also means that the drain is over.
@@ -157,7 +158,7 @@ async fn run(
             }
             Action::ClosePorts => parts.broker.close_ports(),
             Action::SendLeaves(within) => {
-                end_clients(&parts);
+                end_clients(&parts, DRAINED);
                 tokio::select! {
                     LastLeaves { ended, unanswered } = parts.handlers.send_last_leaves(within) => {
                         steps.leaves_sent(ended, unanswered);
@@ -167,7 +168,7 @@ async fn run(
                 }
             }
             Action::HandOver(within) => {
-                end_clients(&parts);
+                end_clients(&parts, DRAINED);
                 let mut lingering = parts.broker.lingering();
                 lingering.extend(parts.handlers.lingering());
                 tokio::select! {
@@ -185,6 +186,7 @@ async fn run(
                 parts.broker.close_ports();
                 parts.broker.disconnect_all(DRAINED);
             }
+            Action::EndClients => end_clients(&parts, LEFT),
             Action::Leave => {
                 let reported = tokio::time::timeout(LEAVE_TIME_MAX, parts.membership.leave()).await;
                 if reported.is_err() {
@@ -196,7 +198,7 @@ async fn run(
             Action::Close => break,
         }
     }
-    parts.broker.close_all("this node has left");
+    parts.broker.close_all(LEFT);
     parts.router.history().finish().await;
     if let Some(occupancy) = parts.occupancy.as_ref().filter(|_| others(&parts).next().is_none()) {
         occupancy.save().await;
@@ -216,10 +218,10 @@ async fn run(
     parts.supervisor.shutdown().cancel();
 }
 
-/// No client changes anything on this node after this call.
-fn end_clients(parts: &Parts) {
+/// Closes the ports and ends all attachments. Requests that have begun still complete.
+fn end_clients(parts: &Parts, reason: &str) {
     parts.broker.close_ports();
-    parts.broker.close_all(DRAINED);
+    parts.broker.close_all(reason);
     parts.broker.end_requests();
 }
 

@@ -4,9 +4,11 @@
 //! their calls to handlers, send each `leave` if no other member is ready, hand over presences,
 //! wait until the peers have all messages and presences and copies of all logs, leave, close.
 //!
-//! Only a request to leave at once skips steps. Each wait has a deadline, so a drain ends
-//! within its grace period. Another member takes over the node's Raft vote meanwhile. The node
-//! waits for that before it leaves, also if it skips the other steps.
+//! Each wait has a deadline, so a drain ends within its grace period. Another member takes over the
+//! node's Raft vote meanwhile, and the node waits for that before it leaves.
+//!
+//! Only a request to leave at once skips steps. The node then announces a drain, hands over its
+//! vote, ends all connections of clients, and waits briefly until the peers have all messages.
 
 use std::time::Duration;
 
@@ -14,7 +16,7 @@ use waxwing_base::types::Time;
 use waxwing_runtime::supervise::DrainStep;
 
 /// The part of the grace period that is reserved for acknowledgements. A client that never leaves
-/// must not cost the messages of the others.
+/// must not cost the messages of the others. A node that leaves at once also waits this long.
 const ACKNOWLEDGE_TIME: Duration = Duration::from_secs(2);
 /// How long the node accepts new clients after the announcement. A load balancer that checks every
 /// second then sends them to other nodes. One that does not check uses other nodes when a
@@ -52,6 +54,8 @@ pub(super) enum Action {
     /// End all connections of clients after their requests. Then hand the presences of sessions
     /// over to a peer, within this time.
     HandOver(Duration),
+    /// End all connections of clients after their requests, and hand nothing over.
+    EndClients,
     /// Change the gossip entry to *leaving*.
     Leave,
     /// Close the node.
@@ -92,6 +96,8 @@ enum Stage {
     Calls,
     HandingOver,
     Acknowledging,
+    /// After a request to leave at once, the node waits only for handlers and acknowledgements.
+    Hurrying,
     Leaving,
     Closing,
 }
@@ -137,14 +143,17 @@ impl Steps {
 
     #[must_use]
     pub(super) fn next(&mut self, status: DrainStatus, now: Time) -> Action {
-        if status.hurry && !matches!(self.stage, Stage::Leaving | Stage::Closing) {
-            if status.has_raft_vote && self.stage == Stage::Announcing {
+        if status.hurry && !matches!(self.stage, Stage::Hurrying | Stage::Leaving | Stage::Closing)
+        {
+            if self.stage == Stage::Announcing {
                 return self.announce();
             }
             if self.awaits_vote(status, false, now) {
                 return Action::Wait;
             }
-            return self.leave(status);
+            (self.stage, self.until) = (Stage::Hurrying, now + ACKNOWLEDGE_TIME);
+            self.quiet_checks = 0;
+            return Action::EndClients;
         }
         match self.stage {
             Stage::Announcing => self.announce(),
@@ -168,6 +177,10 @@ impl Steps {
             // `handed_over` reports the outcome.
             Stage::HandingOver => self.hand_over(now),
             Stage::Acknowledging => self.await_acknowledgements(status, now),
+            Stage::Hurrying => {
+                let waits = self.awaits_quiet(status.unacked_bytes == 0 && status.calls == 0, now);
+                if waits { Action::Wait } else { self.leave(status) }
+            }
             Stage::Leaving => {
                 self.stage = Stage::Closing;
                 self.report("leave", "the members are informed".to_owned(), true);
@@ -302,11 +315,15 @@ impl Steps {
         self.report("presences", outcome.to_owned(), true);
     }
 
+    /// Counts a check, and returns whether the node needs more of them and has time for one.
+    fn awaits_quiet(&mut self, is_quiet: bool, now: Time) -> bool {
+        self.quiet_checks = if is_quiet { self.quiet_checks + 1 } else { 0 };
+        self.quiet_checks < QUIET_CHECKS && now < self.until
+    }
+
     fn await_acknowledgements(&mut self, status: DrainStatus, now: Time) -> Action {
         let quiet = status.unacked_bytes == 0 && status.behind == 0 && !status.has_only_copy;
-        self.quiet_checks = if quiet { self.quiet_checks + 1 } else { 0 };
-        let is_late = now >= self.until;
-        if self.quiet_checks < QUIET_CHECKS && !is_late {
+        if self.awaits_quiet(quiet, now) {
             if status.unacked_bytes > 0 {
                 let progress = format!("{} bytes unacknowledged", status.unacked_bytes);
                 self.report_progress("messages", progress, now);
@@ -319,7 +336,7 @@ impl Steps {
             }
             return Action::Wait;
         }
-        if self.awaits_vote(status, is_late, now) {
+        if self.awaits_vote(status, now >= self.until, now) {
             return Action::Wait;
         }
         let outcome = match status.unacked_bytes {

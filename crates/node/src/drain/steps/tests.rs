@@ -354,51 +354,56 @@ fn drain_awaits_copies_of_messages() {
     check(GRACE, &[&begin[..], &late].concat(), &[&reported[..], &end].concat());
 }
 
+/// The checks of a node that must leave at once from `ms` on, and whose peers have all messages.
+fn quiet_leave(ms: u64) -> [Check; 4] {
+    let hurry = DrainStatus { hurry: true, ..status(0, 2, 0) };
+    [Action::EndClients, Action::Wait, Action::Wait, Action::Leave].map(|it| (ms, hurry, it))
+}
+
 #[test]
 fn hurry_skips_remaining_steps() {
-    let hurry = DrainStatus { hurry: true, ..status(4, 2, 0) };
-    let with_unacked = DrainStatus { unacked_bytes: 8, ..hurry };
+    let close = [(20, DrainStatus { hurry: true, ..status(0, 2, 0) }, Action::Close)];
+    let left =
+        ["leave: informs the members...", "leave: the members are informed.", "close: all ports."];
+    let drain = [
+        (0, status(1, 1, 0), Action::Announce),
+        (0, status(1, 1, 0), Action::SendGoAway),
+        (9, status(1, 1, 0), Action::Wait),
+    ];
+    let drained = [
+        "draining: no longer ready for clients.",
+        "clients: 1 must move; 1 other member can take them.",
+        "attachments: 1 still connected...",
+    ];
+    check(GRACE, &[&drain[..], &quiet_leave(10), &close].concat(), &[drained, left].concat());
+}
+
+#[test]
+fn hurry_awaits_acknowledgements_briefly() {
+    let unacked = DrainStatus { hurry: true, ..status(4, 2, 8) };
+    let calling = DrainStatus { calls: 1, unacked_bytes: 0, ..unacked };
+    let draining = "draining: no longer ready for clients.";
+    let begin = [(0, unacked, Action::Announce), (0, unacked, Action::EndClients)];
+    for busy in [unacked, calling] {
+        let checks = [&begin[..], &[(1_900, busy, Action::Wait); 3], &quiet_leave(1_950)[1..]];
+        check(Duration::ZERO, &checks.concat(), &[draining, "leave: informs the members..."]);
+    }
     check(
-        GRACE,
-        &[(0, with_unacked, Action::Close)],
-        &["leave: not announced, because members miss messages.", "close: all ports."],
-    );
-    check(
-        GRACE,
-        &[(0, hurry, Action::Leave), (5, hurry, Action::Close)],
-        &["leave: informs the members...", "leave: the members are informed.", "close: all ports."],
-    );
-    check(
-        GRACE,
-        &[
-            (0, status(1, 1, 0), Action::Announce),
-            (0, status(1, 1, 0), Action::SendGoAway),
-            (9, status(1, 1, 0), Action::Wait),
-            (10, hurry, Action::Leave),
-            (20, hurry, Action::Close),
-        ],
-        &[
-            "draining: no longer ready for clients.",
-            "clients: 1 must move; 1 other member can take them.",
-            "attachments: 1 still connected...",
-            "leave: informs the members...",
-            "leave: the members are informed.",
-            "close: all ports.",
-        ],
+        Duration::ZERO,
+        &[&begin[..], &[(2_000, unacked, Action::Close)]].concat(),
+        &[draining, "leave: not announced, because members miss messages.", "close: all ports."],
     );
 }
 
 #[test]
 fn leave_hands_over_the_vote_first() {
-    let hurry = DrainStatus { hurry: true, ..status(4, 2, 0) };
-    let voter = DrainStatus { has_raft_vote: true, ..hurry };
+    let voter = DrainStatus { hurry: true, has_raft_vote: true, ..status(4, 2, 0) };
     let begin = [(0, voter, Action::Announce), (0, voter, Action::Wait)];
     let draining = "draining: no longer ready for clients.";
     let waits = "control: another member takes over the Raft vote...";
     let leaves = "leave: informs the members...";
-    let given = [&begin[..], &[(90, hurry, Action::Leave)]].concat();
-    check(GRACE, &given, &[draining, waits, leaves]);
-    let kept = [&begin[..], &[(5_000, voter, Action::Leave)]].concat();
+    check(GRACE, &[&begin[..], &quiet_leave(90)].concat(), &[draining, waits, leaves]);
+    let kept = [&begin[..], &quiet_leave(5_000).map(|(ms, _, it)| (ms, voter, it))].concat();
     let late = "control: no other member has taken over the Raft vote in time.";
     check(GRACE, &kept, &[draining, waits, late, leaves]);
 }
