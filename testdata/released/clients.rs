@@ -17,3 +17,6 @@ mod v0_5_0;
 
 #[path = "0.6.0-315e2ff2/rust/items.rs"]
 mod v0_6_0;
+
+#[path = "0.7.0-05b3498f/rust/items.rs"]
+mod v0_7_0;
