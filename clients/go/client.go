@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	clientName = "waxwing-go/0.7.0"
+	clientName = "waxwing-go/0.8.0"
 	warnAfter  = 5 * time.Second
 	retryPause = 50 * time.Millisecond
 )

@@ -30,7 +30,7 @@ const DEV: &str = "dev";
 #[derive(Debug, clap::Args)]
 #[command(after_help = "The application has sign-up and login, teams, a shared live board, and a \
     list of who is online.\n\nExamples:\n  waxwing new django shop\n  \
-    waxwing new express shop --client waxwing-client-0.7.0.tgz")]
+    waxwing new express shop --client waxwing-client-0.8.0.tgz")]
 pub struct NewArgs {
     /// Web framework of the application.
     #[arg(value_enum, ignore_case = true)]

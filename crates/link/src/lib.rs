@@ -67,7 +67,7 @@ const _: () = assert!(PAYLOAD_CEILING + HEADERS_CEILING + (512 << 10) < FRAME_LE
 
 /// Versions of the link protocol that this program supports: its own, and that of the last release.
 /// Each release has a new one, so that the release after the next can refuse it.
-pub const VERSIONS: RangeInclusive<u32> = 4..=5;
+pub const VERSIONS: RangeInclusive<u32> = 5..=6;
 
 const SERVICE_NAME: &str = "waxwing.peer.v1.Link";
 const OPEN_PATH: &str = "/waxwing.peer.v1.Link/Open";

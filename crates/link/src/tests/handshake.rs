@@ -197,9 +197,9 @@ fn handshake_outcome_depends_on_both_ends() {
         c.b.versions = (2, 5);
     });
     let own = (*crate::VERSIONS.start(), *crate::VERSIONS.end());
-    check("a runs 0.6.0", UP, |c| (c.a.versions, c.b.versions) = ((3, 4), own));
-    check("b runs 0.6.0", UP, |c| (c.a.versions, c.b.versions) = (own, (3, 4)));
-    check("a runs 0.5.0", by("b", Code::Version), |c| (c.a.versions, c.b.versions) = ((3, 3), own));
+    check("a runs 0.7.0", UP, |c| (c.a.versions, c.b.versions) = ((4, 5), own));
+    check("b runs 0.7.0", UP, |c| (c.a.versions, c.b.versions) = (own, (4, 5)));
+    check("a runs 0.6.0", by("b", Code::Version), |c| (c.a.versions, c.b.versions) = ((3, 4), own));
     check("a is too new", by("b", Code::Version), |c| c.a.versions = (2, 3));
     check("a is too old", by("b", Code::Version), |c| c.b.versions = (2, 3));
     check("a reversed range of versions", by("b", Code::Version), |c| c.a.versions = (3, 1));

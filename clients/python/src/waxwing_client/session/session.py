@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 log = logging.getLogger("waxwing_client")
 
-CLIENT = "waxwing-python/0.7.0"
+CLIENT = "waxwing-python/0.8.0"
 #: How long the client waits for the old node's answers before it uses the new node, and how long
 #: if messages are on their way. The old node reads them for the 30 s of a drain's default grace.
 FENCE_MAX, SENDING_FENCE_MAX = 1.5, 30.0
