@@ -101,7 +101,7 @@ impl LeaseRun {
     /// Starts an operation. Returns false if enough have been started.
     fn start_operation(&self) -> bool {
         let decrement = |remaining: u64| remaining.checked_sub(1);
-        self.remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement).is_ok()
+        self.remaining.try_update(Ordering::Relaxed, Ordering::Relaxed, decrement).is_ok()
     }
 
     fn is_over(&self) -> bool {

@@ -319,7 +319,7 @@ impl NamespaceUsage {
     pub(crate) fn acquire_session(self: &Arc<Self>) -> Result<SessionPermit, BrokerError> {
         let max = self.quota().sessions.unwrap_or(u64::MAX);
         let one_more = |have: u64| (have < max).then(|| have + 1);
-        match self.sessions.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more) {
+        match self.sessions.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more) {
             Ok(_) => Ok(SessionPermit(self.clone())),
             Err(_) => Err(BrokerError::Quota { limit: "namespace_sessions", max }),
         }
@@ -334,7 +334,7 @@ impl NamespaceUsage {
     fn add_subscription(&self, quota: &Quota) -> Result<(), BrokerError> {
         let max = quota.subscriptions.unwrap_or(u64::MAX);
         let one_more = |have: u64| (have < max).then(|| have + 1);
-        let more = self.subscriptions.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more);
+        let more = self.subscriptions.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more);
         let full = |_| BrokerError::Quota { limit: "namespace_subscriptions", max };
         more.map(drop).map_err(full)
     }

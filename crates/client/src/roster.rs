@@ -287,7 +287,7 @@ mod tests {
                 let updated = changes.updates.into_iter().map(|(_, entry)| entry);
                 let updated = updated.map(|entry| PresenceEntry { first_of_key: false, ..entry });
                 prop_assert_eq!(updated.collect::<Vec<_>>(), updates(&now, &next));
-                prop_assert_eq!(names(&roster), next.clone());
+                prop_assert_eq!(&names(&roster), &next);
                 now = next;
             }
         }

@@ -96,7 +96,7 @@ impl<'a> TlsOptions<'a> {
             roots.add_parsable_certificates(trusted);
             roots
         });
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = waxwing_runtime::tls::provider();
         let algorithms = provider.signature_verification_algorithms;
         let builder = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&self.versions()?)

@@ -57,7 +57,7 @@ impl Html {
     ) -> Self {
         let len = (text.len() + title.as_ref().map_or(0, String::len)) as u64;
         let add = |bytes: u64| Some(bytes + len).filter(|sum| *sum <= max as u64);
-        let has_room = kept.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok();
+        let has_room = kept.try_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok();
         Self { id, text: text.into(), title, kept: has_room.then(|| kept.clone()) }
     }
 

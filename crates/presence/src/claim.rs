@@ -105,10 +105,10 @@ impl Claim {
             id_len: len(fields.id)?,
         };
         let len = fields.key.len() + fields.id.len() + fields.meta.len();
-        let mut tail = SmallVec::<[u8; 256]>::with_capacity(len);
-        tail.extend_from_slice(fields.key.as_bytes());
-        tail.extend_from_slice(fields.id.as_bytes());
-        tail.extend_from_slice(fields.meta);
+        let mut tail = SmallVec::<u8, 256>::with_capacity(len);
+        tail.extend_from_slice_copy(fields.key.as_bytes());
+        tail.extend_from_slice_copy(fields.id.as_bytes());
+        tail.extend_from_slice_copy(fields.meta);
         Ok(Self(ThinArc::from_header_and_slice(fixed, &tail)))
     }
 

@@ -198,8 +198,8 @@ fn put_prefix(out: &mut Vec<u8>, len: usize) {
 }
 
 /// Encoded fields of a `google.protobuf.Timestamp`.
-fn timestamp(time_ms: u64) -> smallvec::SmallVec<[u8; 16]> {
-    let mut out = smallvec::SmallVec::<[u8; 16]>::new();
+fn timestamp(time_ms: u64) -> smallvec::SmallVec<u8, 16> {
+    let mut out = smallvec::SmallVec::<u8, 16>::new();
     let mut put = |tag: u8, mut value: u64| {
         if value == 0 {
             return;

@@ -423,7 +423,7 @@ impl Mailbox {
         bytes_max: usize,
         join: JoinRuns,
     ) -> Poll<Result<Bytes, Closed>> {
-        let mut taken = SmallVec::<[MailboxEntry; 16]>::new();
+        let mut taken = SmallVec::<MailboxEntry, 16>::new();
         {
             let mut state = self.state.lock();
             if !state.take(bytes_max, true, &mut |entry| taken.push(entry)) {
@@ -442,7 +442,7 @@ impl Mailbox {
         if taken.len() == 1 {
             return Poll::Ready(Ok(run_of(&taken[0])));
         }
-        let runs: SmallVec<[Bytes; 16]> = taken.iter().map(run_of).collect();
+        let runs: SmallVec<Bytes, 16> = taken.iter().map(run_of).collect();
         Poll::Ready(Ok(join(&runs)))
     }
 

@@ -70,7 +70,7 @@ pub struct Delivery {
     to_web: u32,
     to_http: u32,
     /// Result for each send queue, in the order of `Targets`.
-    pub send_queues: SmallVec<[PushOutcome; 8]>,
+    pub send_queues: SmallVec<PushOutcome, 8>,
     /// The batch, if there are send queues.
     pub sent: Option<Arc<Batch>>,
     /// A mailbox that is over half full and makes progress. Publishers should wait for it.

@@ -27,7 +27,7 @@ pub struct PatternRun {
     /// Whether the clients subscribe to the topic itself too.
     by_name: bool,
     /// The matching patterns, in the order of their subscriptions.
-    patterns: SmallVec<[Pattern; 1]>,
+    patterns: SmallVec<Pattern, 1>,
     cost: usize,
     forms: Forms,
 }
@@ -54,7 +54,7 @@ impl PatternRun {
         by_name: bool,
         patterns: impl IntoIterator<Item = Pattern>,
     ) -> Self {
-        let patterns: SmallVec<[Pattern; 1]> = patterns.into_iter().collect();
+        let patterns: SmallVec<Pattern, 1> = patterns.into_iter().collect();
         let globs: usize = patterns.iter().map(|pattern| pattern.glob.len()).sum();
         let copies = patterns.len() + usize::from(by_name);
         let cost = copies * batch.cost() + globs * batch.count() as usize;
@@ -84,8 +84,7 @@ impl PatternRun {
                 .patterns
                 .iter()
                 .map(|pattern| Prefix::new(resp, &[b"pmessage", &pattern.glob, topic.name()]));
-            let mut prefixes: SmallVec<[Prefix; 1]> =
-                by_name.into_iter().chain(by_pattern).collect();
+            let mut prefixes: SmallVec<Prefix, 1> = by_name.into_iter().chain(by_pattern).collect();
             run(&mut prefixes, &self.batch.messages())
         })
     }

@@ -15,7 +15,7 @@ mod forms;
 mod payload;
 
 use bytes::Bytes;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 pub use custom::FormId;
 pub use forms::{Visit, payload_text, put_event};
@@ -115,16 +115,16 @@ pub fn close_frame(code: u16, reason: &str) -> Bytes {
     frame.into()
 }
 
-fn frame_head(frame: WebFrame, len: usize) -> SmallVec<[u8; 10]> {
-    let mut head = smallvec![0x80 | frame as u8];
+fn frame_head(frame: WebFrame, len: usize) -> SmallVec<u8, 10> {
+    let mut head = SmallVec::from([0x80 | frame as u8]);
     if len < 126 {
         head.push(len as u8);
     } else if let Ok(len) = u16::try_from(len) {
         head.push(126);
-        head.extend_from_slice(&len.to_be_bytes());
+        head.extend_from_slice_copy(&len.to_be_bytes());
     } else {
         head.push(127);
-        head.extend_from_slice(&(len as u64).to_be_bytes());
+        head.extend_from_slice_copy(&(len as u64).to_be_bytes());
     }
     head
 }

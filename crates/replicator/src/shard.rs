@@ -305,7 +305,7 @@ impl Shards {
             let mut scan = SnapshotScan::default();
             let chunk = scan.read(tracker, topic, most);
             if let Some(watched) = watched {
-                watched.scan = Some(scan).filter(|_| !chunk.is_last);
+                watched.scan = (!chunk.is_last).then_some(scan);
             }
             chunk
         });

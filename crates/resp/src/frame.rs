@@ -79,7 +79,7 @@ fn printable(byte: u8) -> char {
 #[derive(Default)]
 pub(super) struct Arguments {
     /// Positions in the parsed buffer, or in `inline` if that is not empty.
-    spans: SmallVec<[Range<u32>; 8]>,
+    spans: SmallVec<Range<u32>, 8>,
     /// Unquoted arguments of an inline command.
     inline: Vec<u8>,
 }

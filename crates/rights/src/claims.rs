@@ -156,7 +156,7 @@ mod tests {
             claims[name] = value.clone();
         }
         crate::signing::install();
-        let key = EncodingKey::from_secret(SECRET.as_bytes());
+        let key = EncodingKey::from_secret(SECRET.as_bytes()).unwrap();
         let token = jsonwebtoken::encode(&Header::default(), &claims, &key).unwrap();
         access.authenticate(token.as_bytes(), 1_000)
     }

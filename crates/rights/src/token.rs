@@ -45,12 +45,12 @@ impl Signer {
         claims.rights.rules()?;
         let (algorithm, key) = match self {
             Self::Secret(secret) => (Algorithm::HS256, EncodingKey::from_secret(secret)),
-            Self::Ed25519(der) => (Algorithm::EdDSA, EncodingKey::from_ed_der(der)),
+            Self::Ed25519(der) => (Algorithm::EdDSA, Ok(EncodingKey::from_ed_der(der))),
         };
         let mut header = Header::new(algorithm);
         header.kid = (!kid.is_empty()).then(|| kid.to_owned());
-        let token =
-            jsonwebtoken::encode(&header, claims, &key).map_err(|error| error.to_string())?;
+        let token = key.and_then(|key| jsonwebtoken::encode(&header, claims, &key));
+        let token = token.map_err(|error| error.to_string())?;
         if token.len() > TOKEN_LEN_MAX {
             return Err(format!(
                 "the token has {} bytes; nodes accept at most {TOKEN_LEN_MAX}",
@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn tokens_with_misspelled_denials_are_rejected() {
         let access = access();
-        let key = jsonwebtoken::EncodingKey::from_secret(SECRET.as_bytes());
+        let key = jsonwebtoken::EncodingKey::from_secret(SECRET.as_bytes()).unwrap();
         super::signing::install();
         let with = |name: &str| {
             let mut claims = serde_json::json!({ "iss": "app", "aud": "waxwing", "exp": 1_000, "publish": ["*"] });

@@ -161,7 +161,7 @@ enum Target {
     Peer(Arc<PeerState>),
 }
 
-type Candidates = SmallVec<[Candidate; 8]>;
+type Candidates = SmallVec<Candidate, 8>;
 
 impl Candidate {
     const fn is_here(&self) -> bool {

@@ -46,8 +46,8 @@ pub(super) type Answer<A> = (NodeName, Option<(A, Time)>);
 #[derive(Debug)]
 struct OpenRequest<A> {
     /// Both lists are sorted by name.
-    waiting: SmallVec<[NodeName; 8]>,
-    answers: SmallVec<[Answer<A>; 8]>,
+    waiting: SmallVec<NodeName, 8>,
+    answers: SmallVec<Answer<A>, 8>,
     done: Option<oneshot::Sender<()>>,
 }
 
@@ -133,7 +133,7 @@ impl<A> PendingRequest<A> {
         self,
         recipients: &[NodeName],
         wait: Duration,
-    ) -> SmallVec<[Answer<A>; 8]> {
+    ) -> SmallVec<Answer<A>, 8> {
         let done = {
             let mut all = self.requests.open.lock();
             all.get_mut(&self.number).and_then(|open| {
@@ -155,7 +155,7 @@ impl<A> PendingRequest<A> {
     }
 
     /// The answers so far, sorted by name.
-    pub(super) fn arrived(self) -> SmallVec<[Answer<A>; 8]> {
+    pub(super) fn arrived(self) -> SmallVec<Answer<A>, 8> {
         let open = self.requests.open.lock().remove(&self.number);
         open.map_or_else(SmallVec::new, |open| open.answers)
     }

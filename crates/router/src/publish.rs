@@ -133,7 +133,7 @@ const SLACK_BYTES: usize = 4 * 1024;
 pub(super) const COSTLY_MAILBOXES: u64 = 16;
 
 /// Peers with interest, and the send queues of those that have one. Both are sorted by name.
-type InterestedPeers = (SmallVec<[InterestedPeer; 8]>, SmallVec<[Arc<Mailbox>; 8]>);
+type InterestedPeers = (SmallVec<InterestedPeer, 8>, SmallVec<Arc<Mailbox>, 8>);
 
 /// A publish that has its place in the order of every receiver. Later publishes come after it,
 /// whether its confirmation is awaited or not.
@@ -147,7 +147,7 @@ pub struct EnqueuedPublish {
 /// A request to members for the number of subscriptions that received the messages.
 #[derive(Debug)]
 struct PendingConfirmation {
-    interested_peers: SmallVec<[InterestedPeer; 8]>,
+    interested_peers: SmallVec<InterestedPeer, 8>,
     answers: Answers,
     since: Time,
     /// Number of the last message, if the topic has history.
@@ -163,7 +163,7 @@ enum Answers {
     /// A request, and the members that have received it.
     Requested(PendingRequest<u64>, Vec<NodeName>),
     /// The task of a checkpoint passes them on.
-    Forwarded(oneshot::Receiver<SmallVec<[Answer<u64>; 8]>>),
+    Forwarded(oneshot::Receiver<SmallVec<Answer<u64>, 8>>),
 }
 
 impl EnqueuedPublish {

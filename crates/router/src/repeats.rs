@@ -112,7 +112,7 @@ impl Router {
 
     /// All nodes receive a latest value that has a key, so that the key outlasts the start that has
     /// accepted it.
-    pub(super) fn add_other_queues(&self, send_queues: &mut SmallVec<[Arc<Mailbox>; 8]>) {
+    pub(super) fn add_other_queues(&self, send_queues: &mut SmallVec<Arc<Mailbox>, 8>) {
         for queue in self.peers.all().iter().filter_map(|peer| peer.send_queue.read().clone()) {
             if !send_queues.iter().any(|other| Arc::ptr_eq(other, &queue)) {
                 send_queues.push(queue);

@@ -248,7 +248,7 @@ impl LinkSource for Source {
 
     fn take_content(&self, out: &mut Vec<ContentItem>, bytes_max: usize) {
         let Some(send_queue) = &self.send_queue else { return };
-        let mut entries = smallvec::SmallVec::<[MailboxEntry; 32]>::new();
+        let mut entries = smallvec::SmallVec::<MailboxEntry, 32>::new();
         send_queue.take_entries(bytes_max, &mut |entry| entries.push(entry));
         let mut messages = 0;
         for entry in &entries {

@@ -36,6 +36,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::RwLock;
 use rustls::ServerConfig;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 use waxwing_base::types::NodeName;
@@ -46,6 +47,12 @@ pub use accepted::{HANDSHAKE_BYTES_MAX, count_failure};
 pub use derived::{Derivation, DerivedAuthority, today};
 pub use material::{InvalidValue, Material, Part, Pems};
 pub use web::{WebMaterial, WebTls};
+
+/// Returns the algorithms for all TLS of the program. They lack post-quantum key exchange.
+#[expect(deprecated, reason = "the other provider needs a large build of C code")]
+pub fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
 
 /// A client port. The TLS handshake (ALPN) names its protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -83,7 +83,7 @@ impl Disk {
         let file = options.open(path)?;
         let mut builder = Database::builder();
         builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
-        let backend = FileBackend::new(file)?;
+        let backend = FileBackend::new(file);
         #[cfg(test)]
         let backend = tests::Killed(backend, self.dir.clone());
         Ok(builder.create_with_backend(backend)?)

@@ -45,7 +45,7 @@ use super::refusal::Refusal;
 pub(super) use machine::Channels;
 
 /// Steps that follow from one message. Most messages cause one.
-pub(super) type Steps = SmallVec<[ChannelStep; 2]>;
+pub(super) type Steps = SmallVec<ChannelStep, 2>;
 
 /// Identifies a join until its result is reported. Never reused on a connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]

@@ -29,7 +29,7 @@ pub(super) fn with_runs<'a, T: Iterator<Item = &'a str>, R>(
     joined: impl Fn() -> T,
     use_runs: impl FnOnce(&[&Bytes]) -> R,
 ) -> R {
-    let mut runs: SmallVec<[&Bytes; 64]> = SmallVec::with_capacity(entries.len());
+    let mut runs: SmallVec<&Bytes, 64> = SmallVec::with_capacity(entries.len());
     for entry in entries {
         if let MailboxEntry::Gap(gap) = entry {
             *entry = MailboxEntry::event(encode_gap(gap, form, joined()).into());

@@ -69,7 +69,7 @@ fn message(update: &Update, form: WebForm, is_short: bool) -> Bytes {
         UpdateKind::Diff { joins, updates, leaves } => {
             let changed = updates
                 .iter()
-                .map(|(after, before)| entry(&after.shown, Some(before).filter(|_| !is_short)));
+                .map(|(after, before)| entry(&after.shown, (!is_short).then_some(before)));
             let joins = by_key(joins.iter().map(listed).chain(changed));
             let replaced = updates.iter().map(|(_, before)| before);
             let left = leaves.iter().map(|one| &one.shown).chain(replaced);

@@ -259,7 +259,7 @@ impl Clients {
             if answer.is_some_and(|it| it.missing.is_empty()) {
                 let is_covered =
                     |it: &Message| it.confirmed.as_ref().is_some_and(|(at, _)| *at < begun);
-                let now = Some(self.now()).filter(|_| is_key_known);
+                let now = is_key_known.then(|| self.now());
                 return each(&|it| it.deleted = it.deleted.or(now.filter(|_| is_covered(it))));
             }
             sleep(rng.ms(200..1_000)).await;

@@ -31,7 +31,7 @@ pub(super) struct Progress {
 
 pub(super) async fn run(nodes: Nodes, progress: Rc<Progress>, mut rng: Rng) -> turmoil::Result {
     let mut keys = VecDeque::new();
-    for number in 0_u64.. {
+    for number in 0..u64::MAX {
         sleep(rng.ms(50..600)).await;
         let hosts = progress.hosts.borrow().clone();
         if hosts.is_empty() {

@@ -41,7 +41,6 @@ mod tests {
     use rustls::RootCertStore;
     use rustls::client::WebPkiServerVerifier;
     use rustls::client::danger::ServerCertVerifier as _;
-    use rustls::crypto::ring;
     use rustls::pki_types::{ServerName, UnixTime};
     use waxwing_base::pem::ders;
     use waxwing_runtime::tls::issue::{Authority, Validity, authority};
@@ -61,7 +60,7 @@ mod tests {
 
         let mut roots = RootCertStore::empty();
         roots.add(ders(&ca.cert).unwrap().remove(0)).unwrap();
-        let provider = Arc::new(ring::default_provider());
+        let provider = waxwing_runtime::tls::provider();
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
         let verifier = verifier.build().unwrap();
         let leaf = ders(&made.cert).unwrap().remove(0);

@@ -33,7 +33,7 @@ impl Cancellations {
 
     pub(super) fn note_answered(&self) {
         let earlier = |time: u64| time.checked_sub(self.per_call);
-        let _ = self.empty_at.fetch_update(Ordering::Relaxed, Ordering::Relaxed, earlier);
+        let _ = self.empty_at.try_update(Ordering::Relaxed, Ordering::Relaxed, earlier);
     }
 
     pub(super) fn is_flood(&self, now: Time) -> bool {

@@ -195,10 +195,9 @@ impl Tiny {
         let mut steps = Vec::new();
         let pairs = (0..NODES).flat_map(|one| (0..NODES).map(move |other| (one, other)));
         let pairs: Vec<_> = pairs.filter(|(one, other)| one != other).collect();
-        for session in 0..SESSIONS {
+        for (session, client) in self.sessions.iter().enumerate() {
             for node in 0..NODES {
                 steps.push(TinyStep::Attach { session, node });
-                let client = &self.sessions[session];
                 if client.known.iter().any(|(at, epoch)| *at == node && *epoch < client.epoch) {
                     steps.push(TinyStep::Stale { session, node });
                     steps.push(TinyStep::Moved { session, node });

@@ -52,7 +52,7 @@ impl StampClock {
     /// Takes consecutive stamps for `count` messages, and returns the last one.
     pub fn take(&self, now_ms: u64, count: u32) -> Stamp {
         let last = |highest: u64| highest.max(Stamp::at(now_ms).0).saturating_add(count.into());
-        let before = self.0.fetch_update(Ordering::AcqRel, Ordering::Acquire, |it| Some(last(it)));
+        let before = self.0.try_update(Ordering::AcqRel, Ordering::Acquire, |it| Some(last(it)));
         Stamp(last(before.unwrap_or_default()))
     }
 

@@ -41,7 +41,7 @@ struct Row {
 #[derive(Debug)]
 pub struct TopicSearch {
     /// The subscriptions of each copy that has the topic, sorted by copy.
-    copies: SmallVec<[(CopyId, u32); 8]>,
+    copies: SmallVec<(CopyId, u32), 8>,
     has_patterns: bool,
 }
 
@@ -65,7 +65,7 @@ impl InterestTable {
     pub fn find(&self, topic: u64) -> TopicSearch {
         // This comes first, because a topic can replace a pattern during the search.
         let has_patterns = self.patterns.load(Ordering::Acquire) > 0;
-        let mut copies: SmallVec<[(CopyId, u32); 8]> = SmallVec::new();
+        let mut copies: SmallVec<(CopyId, u32), 8> = SmallVec::new();
         let part = self.parts[part_of(&topic)].read();
         for row in part.iter_hash(self.hasher.hash_one(topic)).filter(|row| row.topic == topic) {
             copies.push((row.copy, row.subscriptions));

@@ -43,7 +43,7 @@ impl Registry {
         count: u32,
         now: Time,
         publish: KeptPublish,
-        choose: impl FnOnce() -> SmallVec<[Arc<Mailbox>; 8]> + Send,
+        choose: impl FnOnce() -> SmallVec<Arc<Mailbox>, 8> + Send,
         make: impl FnOnce(u64) -> Batch + Send,
     ) -> (u64, Delivery) {
         let turn = {
@@ -68,7 +68,7 @@ impl Registry {
         count: u32,
         now: Time,
         KeptPublish { keep, user }: KeptPublish,
-        choose: impl FnOnce() -> SmallVec<[Arc<Mailbox>; 8]>,
+        choose: impl FnOnce() -> SmallVec<Arc<Mailbox>, 8>,
         make: impl FnOnce(u64) -> Batch,
     ) -> (Arc<Batch>, Delivery) {
         let _keeping = self.keeping.read();

@@ -20,7 +20,7 @@ use crate::{Batch, Mailbox, PatternRun};
 pub(super) type Matching<'a> = (&'a Pattern, &'a PatternSubscribers);
 
 /// Whether a mailbox subscribes to the topic itself, and the positions of its matching patterns.
-type Subscriptions = (bool, SmallVec<[usize; 4]>);
+type Subscriptions = (bool, SmallVec<usize, 4>);
 
 impl Registry {
     /// Pushes a copy for each matching pattern to the mailboxes that want one. If such a mailbox
@@ -58,7 +58,7 @@ impl Registry {
         };
         let is_direct =
             |mailbox: &Mailbox| mailbox.has_topics() && direct.position(mailbox.id()).is_some();
-        let runs: SmallVec<[Arc<PatternRun>; 4]> =
+        let runs: SmallVec<Arc<PatternRun>, 4> =
             (0..matching.len()).map(|at| new_run(false, &[at])).collect();
         let mut matches = Vec::new();
         for (at, (_, subscribers)) in matching.iter().enumerate() {

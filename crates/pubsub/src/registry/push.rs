@@ -88,7 +88,7 @@ impl Registry {
         if patterns.is_empty() {
             return Vec::new();
         }
-        let mut matching: SmallVec<[Matching<'_>; 4]> = patterns.matching(batch.topic()).collect();
+        let mut matching: SmallVec<Matching<'_>, 4> = patterns.matching(batch.topic()).collect();
         if matching.is_empty() || has_piece(batch) || batch.is_repeat() {
             return Vec::new();
         }
@@ -113,7 +113,7 @@ impl Registry {
         delivery: &mut Delivery,
     ) {
         let before = delivery.mailboxes;
-        let mut mailboxes: SmallVec<[&Arc<Mailbox>; 16]> = matching
+        let mut mailboxes: SmallVec<&Arc<Mailbox>, 16> = matching
             .iter()
             .flat_map(|(_, subscribers)| subscribers.as_slice())
             .filter(|one| !one.wants_each_match() && direct.position(one.id()).is_none())
@@ -253,7 +253,7 @@ impl Registry {
         let patterns = self.patterns.read();
         let matching = patterns.matching(topic).flat_map(|(_, subscribers)| subscribers.as_slice());
         // Subscribers that can't receive the topic have lost none of its messages.
-        let mut mailboxes: SmallVec<[&Arc<Mailbox>; 16]> = matching
+        let mut mailboxes: SmallVec<&Arc<Mailbox>, 16> = matching
             .filter(|mailbox| topic.is_text() || mailbox.wants_each_match())
             .filter(|one| direct.is_none_or(|direct| direct.position(one.id()).is_none()))
             .collect();

@@ -30,7 +30,7 @@ use crate::history::Position;
 #[derive(Debug, Default)]
 pub(crate) struct WebForms {
     forms: [OnceLock<Bytes>; WebForm::COUNT],
-    kinds: OnceLock<SmallVec<[PayloadKind; 4]>>,
+    kinds: OnceLock<SmallVec<PayloadKind, 4>>,
     /// `Phoenix` and `Poll` with details.
     detailed: OnceLock<Box<[OnceLock<Bytes>; 2]>>,
     pub(crate) custom: CustomForms,

@@ -306,7 +306,7 @@ fn unknown_own_and_outdated_replicas_are_rejected() {
     for replica in [replica("x", 1), replica("a", 1), replica("a", 2), replica("b", 0)] {
         let frame = Frame::Delta { shard, delta: delta(&replica, &room, 0, 2) };
         cluster.give("b", "a", codec::encode(frame)).expect("the link stays up");
-        let request = DeltaRequest { replica: replica.clone(), from: 0, is_full: false };
+        let request = DeltaRequest { replica, from: 0, is_full: false };
         cluster
             .give("b", "a", codec::encode(Frame::DeltaRequest { shard, request }))
             .expect("the link stays up");

@@ -160,7 +160,7 @@ fn poll_send(
     cx: &Context<'_>,
 ) -> Poll<Result<usize, DisconnectReason>> {
     let Some(client) = client else { return Poll::Pending };
-    let mut entries: SmallVec<[MailboxEntry; 16]> = SmallVec::new();
+    let mut entries: SmallVec<MailboxEntry, 16> = SmallVec::new();
     ready!(client.attachment.poll_entries(cx, WRITE_BYTES_MAX, &mut |entry| entries.push(entry)))?;
     // A client that receives only replies has just sent a command, and needs no timer.
     if entries.iter().any(|entry| !matches!(entry, MailboxEntry::Event(_))) {
@@ -170,7 +170,7 @@ fn poll_send(
     // Encode outside the mailbox's lock. The first subscriber encodes a message for all.
     for part in entries.split_inclusive(|entry| matches!(entry, MailboxEntry::Gap(_))) {
         let runs = part.iter().filter_map(|entry| run_of(entry, resp));
-        written += output.send(io, &SmallVec::<[&Bytes; 16]>::from_iter(runs));
+        written += output.send(io, &SmallVec::<&Bytes, 16>::from_iter(runs));
         if let Some(MailboxEntry::Gap(gap)) = part.last() {
             note_gap(gap, shared.deps.config.on_gap)?;
         }

@@ -20,7 +20,7 @@ pub(super) struct HeldMessages {
     /// Acknowledged subscriptions whose messages wait until all commands are answered.
     acknowledged: Unanswered,
     /// Numbers of the client's publishes whose answers are not sent yet.
-    published: SmallVec<[u64; 1]>,
+    published: SmallVec<u64, 1>,
 }
 
 impl HeldMessages {

@@ -119,7 +119,7 @@ mod tests {
             for (name, value) in changes.as_object().unwrap() {
                 claims[name] = value.clone();
             }
-            let key = jsonwebtoken::EncodingKey::from_secret(secret.as_bytes());
+            let key = jsonwebtoken::EncodingKey::from_secret(secret.as_bytes()).unwrap();
             jsonwebtoken::encode(&jsonwebtoken::Header::default(), &claims, &key).unwrap()
         };
         let other = "another shared secret of more than thirty-two";

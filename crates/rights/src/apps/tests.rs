@@ -59,7 +59,7 @@ fn token(letter: &str, app: &str, number: u64, changes: &Value) -> String {
     let mut claims = json!({ "iss": app, "aud": "waxwing", "iat": 900, "exp": 2_000 });
     claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
     let secret = secret(letter).app_secret(app, number).token_secret();
-    let key = jsonwebtoken::EncodingKey::from_secret(secret.as_bytes());
+    let key = jsonwebtoken::EncodingKey::from_secret(secret.as_bytes()).unwrap();
     jsonwebtoken::encode(&jsonwebtoken::Header::default(), &claims, &key).unwrap()
 }
 

@@ -33,7 +33,7 @@ const STALLED_AFTER: Duration = Duration::from_millis(500);
 pub(super) type Subscription = (Pattern, bool);
 /// Adds a pattern to this node's interest, or removes it if the `bool` is false.
 pub(super) type Announce<'a> = &'a mut dyn FnMut(Pattern, bool);
-type MemberIds = SmallVec<[u64; 8]>;
+type MemberIds = SmallVec<u64, 8>;
 
 #[derive(Debug, Default)]
 pub(super) struct Groups {

@@ -182,7 +182,7 @@ impl Descriptors {
     fn try_take(&self) -> Option<Descriptor> {
         let max = if Pressure::Full.is_reached() { 0 } else { self.shared.clients_max };
         let one_more = |taken| (taken < max).then_some(taken + 1);
-        let taken = self.shared.taken.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more);
+        let taken = self.shared.taken.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more);
         taken.ok().map(|_| Descriptor { shared: self.shared.clone() })
     }
 }

@@ -21,7 +21,7 @@ impl LogLimit {
     pub fn allows(&self, now: Time) -> bool {
         let next = (now + self.pause).as_micros();
         let due = |quiet_until| (quiet_until <= now.as_micros()).then_some(next);
-        self.quiet_until.fetch_update(Ordering::Relaxed, Ordering::Relaxed, due).is_ok()
+        self.quiet_until.try_update(Ordering::Relaxed, Ordering::Relaxed, due).is_ok()
     }
 }
 

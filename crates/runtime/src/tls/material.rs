@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use rustls::client::{Resumption, verify_server_name};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -162,7 +162,7 @@ impl Validation {
         cluster: &ClusterName,
         node: &NodeName,
     ) -> Result<Material, Vec<InvalidValue>> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = super::provider();
         let chain = self.keep(Part::Cert, ders(pems.cert));
         let certificates = self.keep(Part::Cert, Certificate::read_pem(pems.cert));
         let key = PrivateKeyDer::from_pem_slice(pems.key.as_bytes());

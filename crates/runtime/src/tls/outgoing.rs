@@ -4,7 +4,6 @@
 use std::io;
 use std::sync::Arc;
 
-use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, InvalidMessage, RootCertStore};
 use tokio::net::TcpStream;
@@ -35,7 +34,7 @@ pub(crate) async fn connect(
     if roots.is_empty() {
         return Err(io::Error::other(NO_ROOTS));
     }
-    let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let mut config = ClientConfig::builder_with_provider(super::provider())
         .with_safe_default_protocol_versions()
         .map_err(io::Error::other)?
         .with_root_certificates(roots.clone())

@@ -29,7 +29,7 @@ pub struct Output(Option<Box<Waiting>>);
 #[derive(Debug, Default)]
 struct Waiting {
     /// A run is one encoded message or several. A few runs need no memory of their own.
-    runs: SmallVec<[Bytes; 4]>,
+    runs: SmallVec<Bytes, 4>,
     /// Index of the first run that is not completely written.
     next: usize,
     /// Number of written bytes of that run.
@@ -87,7 +87,7 @@ impl Output {
     /// written.
     pub fn write(&mut self, io: &Io) -> io::Result<usize> {
         let Some(Waiting { runs, next, written, .. }) = self.0.as_deref() else { return Ok(0) };
-        let mut slices: SmallVec<[IoSlice<'_>; SLICES_MAX]> = SmallVec::new();
+        let mut slices: SmallVec<IoSlice<'_>, SLICES_MAX> = SmallVec::new();
         for (i, run) in runs[*next..].iter().take(SLICES_MAX).enumerate() {
             slices.push(IoSlice::new(if i == 0 { &run[*written..] } else { run }));
         }

@@ -66,7 +66,7 @@ fn tls(name: &str, own: &Issued, peer_ca: &Issued) -> Tls {
 fn forged(own: &Issued, calls: &NodeName) -> rustls::ClientConfig {
     let valid_tls = tls("a", &for_node("a"), &AUTHORITIES.authority);
     let mut config = valid_tls.material().peer_dialer(calls).unwrap();
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = super::provider();
     let chain = waxwing_base::pem::ders(&own.cert).unwrap();
     let key = rustls::pki_types::pem::PemObject::from_pem_slice(own.key.as_bytes()).unwrap();
     let certified = rustls::sign::CertifiedKey::from_der(chain, key, &provider).unwrap();
@@ -235,14 +235,12 @@ async fn peers_accept_only_valid_node_certificates() {
         let refused = call(forged(&presented.unwrap(), &node("b")), &b).await.unwrap_err();
         assert!(refused.contains("acceptor: "), "{what}: {refused}");
     }
-    let mut without = rustls::ClientConfig::builder_with_provider(Arc::new(
-        rustls::crypto::ring::default_provider(),
-    ))
-    .with_safe_default_protocol_versions()
-    .unwrap()
-    .dangerous()
-    .with_custom_certificate_verifier(Arc::new(AcceptAll))
-    .with_no_client_auth();
+    let mut without = rustls::ClientConfig::builder_with_provider(super::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AcceptAll))
+        .with_no_client_auth();
     without.alpn_protocols = dialer("b").alpn_protocols;
     assert!(call(without, &b).await.unwrap_err().contains("acceptor: "));
     // The protocol of a client on the peer port.
@@ -286,9 +284,7 @@ impl rustls::client::danger::ServerCertVerifier for AcceptAll {
     }
 
     fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
-        rustls::crypto::ring::default_provider()
-            .signature_verification_algorithms
-            .supported_schemes()
+        super::provider().signature_verification_algorithms.supported_schemes()
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use rustls::ServerConfig;
-use rustls::crypto::ring;
+use rustls::crypto::ring::Ticketer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{PrivateKeyDer, UnixTime};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -43,7 +43,7 @@ impl WebMaterial {
         }
         let key_der = PrivateKeyDer::from_pem_slice(key.as_bytes())
             .map_err(|_| invalid(Part::Key, "contains no private key in PEM format".to_owned()))?;
-        let own = CertifiedKey::from_der(chain, key_der, &ring::default_provider()).map_err(|_| {
+        let own = CertifiedKey::from_der(chain, key_der, &super::provider()).map_err(|_| {
             let what =
                 "is not the key of the certificate; set a certificate and key that belong together";
             invalid(Part::Key, what.to_owned())
@@ -60,13 +60,13 @@ impl WebMaterial {
     }
 
     fn new(own: Arc<SingleCertAndKey>, not_after: i64, digest: [u8; 32]) -> Result<Self, String> {
-        let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let mut config = ServerConfig::builder_with_provider(super::provider())
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?
             .with_no_client_auth()
             .with_cert_resolver(own);
         // Clients that return need no new signature, even if thousands return at once.
-        config.ticketer = ring::Ticketer::new().map_err(|error| error.to_string())?;
+        config.ticketer = Ticketer::new().map_err(|error| error.to_string())?;
         // WebSockets need HTTP/1.1.
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(Self { config: Arc::new(config), not_after, digest })

@@ -76,7 +76,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
 
 /// An address that an operator has set may be that of a load balancer.
 fn shared_address(inputs: &StatusInputs) -> Option<DetectedProblem> {
-    let address = Some(&inputs.me.addresses.grpc).filter(|_| inputs.node.is_grpc_guessed)?;
+    let address = inputs.node.is_grpc_guessed.then_some(&inputs.me.addresses.grpc)?;
     let other = &inputs.members.live_peers().find(|peer| peer.addresses.grpc == *address)?.name;
     let message = format!(
         "this node has guessed {address} as its address for clients, and {other} has it too"

@@ -1,8 +1,6 @@
 //! Tests of the store in the data directory.
 
-use std::io;
-
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use super::*;
 use crate::Section;
@@ -88,19 +86,19 @@ pub(super) struct Killed(pub(super) FileBackend, pub(super) PathBuf);
 const KILLS: &str = "kills";
 
 impl StorageBackend for Killed {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.0.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         if let Ok(earlier) = fs::read_dir(self.1.join(KILLS)) {
             let copy = self.1.join(KILLS).join(earlier.count().to_string());
             fs::create_dir(&copy)?;
@@ -111,7 +109,7 @@ impl StorageBackend for Killed {
         self.0.sync_data()
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.0.write(offset, data)
     }
 }

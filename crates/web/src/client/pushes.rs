@@ -106,7 +106,7 @@ impl Client {
             let session = self.session.as_ref().filter(|_| work.events.len() > 1);
             let payload_max = session.map_or(0, |session| session.limits().payload);
             let count = batch_len(&work.events, payload_max.min(BATCH_BYTES_MAX));
-            let events: SmallVec<[PublishStep; 1]> = work.events.drain(..count).collect();
+            let events: SmallVec<PublishStep, 1> = work.events.drain(..count).collect();
             let mut publishing = match self.begin_publish(&events) {
                 Ok(publishing) => publishing,
                 Err(refusal) => {

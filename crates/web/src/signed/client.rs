@@ -15,7 +15,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use waxwing_base::types::Time;
 use waxwing_broker::{
     BrokerError, DisconnectReason, EventEncoder, EventReceiver, GoAway, RequestKind, Welcome,
@@ -57,7 +57,7 @@ pub(super) struct SignedClient<P> {
 
 struct Events {
     head: EventHead,
-    payloads: SmallVec<[Bytes; 1]>,
+    payloads: SmallVec<Bytes, 1>,
     bytes: usize,
 }
 
@@ -144,7 +144,7 @@ impl<P: SignedProtocol> SignedClient<P> {
             }
             Command::Publish(head, payload) => {
                 let bytes = payload.len();
-                self.events = Some(Box::new(Events { head, payloads: smallvec![payload], bytes }));
+                self.events = Some(Box::new(Events { head, payloads: [payload].into(), bytes }));
             }
         }
         Ok(())
@@ -325,7 +325,7 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
     }
 
     fn encode<R>(&self, entries: &mut [MailboxEntry], send: impl FnOnce(&[&Bytes]) -> R) -> R {
-        let mut runs: SmallVec<[Cow<'_, Bytes>; 64]> = SmallVec::with_capacity(entries.len());
+        let mut runs: SmallVec<Cow<'_, Bytes>, 64> = SmallVec::with_capacity(entries.len());
         for entry in &*entries {
             match entry {
                 MailboxEntry::Batch(batch) => self.protocol.messages(batch, |run| runs.push(run)),
@@ -340,7 +340,7 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
                 | MailboxEntry::Marker(_) => {}
             }
         }
-        send(&runs.iter().map(|run| &**run).collect::<SmallVec<[&Bytes; 64]>>())
+        send(&runs.iter().map(|run| &**run).collect::<SmallVec<&Bytes, 64>>())
     }
 
     fn ended(&mut self, reason: &DisconnectReason) -> Result<(), LastFrames> {

@@ -90,7 +90,7 @@ impl ClientSocket {
                 return Poll::Pending;
             }
             self.pace(cx, session, true);
-            let mut entries: SmallVec<[MailboxEntry; 64]> = SmallVec::new();
+            let mut entries: SmallVec<MailboxEntry, 64> = SmallVec::new();
             let mut take = |entry| entries.push(entry);
             match session.poll_entries(cx, WRITE_BYTES_MAX, &mut take) {
                 Poll::Ready(Ok(())) => {}
@@ -109,11 +109,11 @@ impl ClientSocket {
                     return self.send(runs);
                 }
                 let change = if compresses { compressed } else { Bytes::clone };
-                let mut runs: SmallVec<[Bytes; 8]> = runs.iter().map(|run| change(run)).collect();
+                let mut runs: SmallVec<Bytes, 8> = runs.iter().map(|run| change(run)).collect();
                 if announces {
                     runs = runs.into_iter().flat_map(announced).collect();
                 }
-                self.send(&SmallVec::<[&Bytes; 8]>::from_iter(&runs))
+                self.send(&SmallVec::<&Bytes, 8>::from_iter(&runs))
             };
             written += client.encode(&mut entries, send);
         }

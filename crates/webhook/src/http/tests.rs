@@ -1,6 +1,5 @@
 //! Tests with servers on this machine.
 
-use rustls::crypto::ring;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{RootCertStore, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
@@ -247,7 +246,7 @@ async fn handler_needs_trusted_certificate() {
     let certified = || rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let rcgen::CertifiedKey { cert, signing_key } = certified();
     let key = PrivateKeyDer::try_from(signing_key.serialize_der()).unwrap();
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(waxwing_runtime::tls::provider())
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()

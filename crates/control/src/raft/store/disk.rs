@@ -59,13 +59,13 @@ impl Disk {
         // The file holds hashes of keys, and the holders of leases.
         let file = options.read(true).write(true).create_new(true).mode(0o600).open(path);
         let file = file.map_err(|error| open_failed(path, &error))?;
-        Self::opened(path, |builder| builder.create_with_backend(FileBackend::new(file)?))
+        Self::opened(path, |builder| builder.create_with_backend(FileBackend::new(file)))
     }
 
     /// Opens an existing file.
     pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
         let (file, _) = open_file(path)?;
-        Self::opened(path, |builder| builder.create_with_backend(FileBackend::new(file)?))
+        Self::opened(path, |builder| builder.create_with_backend(FileBackend::new(file)))
     }
 
     /// Opens a copy of the file in memory, and takes no lock. Returns `None` if another process has

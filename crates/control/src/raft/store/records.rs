@@ -89,7 +89,7 @@ pub(super) fn load(
     let mut last = purged.max(in_snapshot);
     let first = purged.map_or(0, |purged| purged.index + 1);
     let mut is_blank = vote.is_none() && purged.is_none() && snapshot.is_none();
-    for (next, entry) in (first..).zip(tables.open_table(LOG)?.range::<u64>(..)?) {
+    for (next, entry) in (first..).zip(tables.open_table(LOG)?.range(..)?) {
         let (index, record) = entry?;
         if index.value() != next {
             let why = format!("entry {next} is missing before {}", index.value());
@@ -196,7 +196,7 @@ pub(super) fn entries(
     range: impl std::ops::RangeBounds<u64>,
 ) -> Result<Vec<LogEntry>, StoreIoError> {
     let log = tables.open_table(LOG)?;
-    let range = log.range::<u64>(range)?;
+    let range = log.range((range.start_bound().cloned(), range.end_bound().cloned()))?;
     range
         .map(|record| {
             let (index, record) = record?;

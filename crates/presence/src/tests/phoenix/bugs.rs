@@ -118,8 +118,8 @@ fn update_then_exit() {
             nodes.events(1).last().map(String::as_str),
             Some(if separate { "-alice/1=bye" } else { "-alice/1=here" })
         );
-        for at in 0..3 {
-            assert_eq!(nodes.all[at].report().claims, 0, "at {at}");
+        for (at, node) in nodes.all.iter().enumerate() {
+            assert_eq!(node.report().claims, 0, "at {at}");
         }
     }
     // Only b has received the last update before the node died. c gets the update from b. The

@@ -51,7 +51,7 @@ proptest! {
             let last = received.last().unwrap();
             let (Reply::Array(parts) | Reply::Push(parts)) = last else { panic!("{last:?}") };
             prop_assert_eq!(matches!(last, Reply::Push(_)), three);
-            prop_assert_eq!(&parts[0], &Reply::Bulk(name.clone().into_bytes()));
+            prop_assert_eq!(&parts[0], &Reply::Bulk(name.as_bytes().to_vec()));
             prop_assert_eq!(&parts[2], &Reply::Integer(count));
         }
     }

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 /// A disk writes a sector completely or not at all.
 const SECTOR: usize = 512;
@@ -115,11 +115,11 @@ impl Inner {
 }
 
 impl StorageBackend for Faulty {
-    fn len(&self) -> Result<u64, io::Error> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.lock().now.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), io::Error> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let inner = self.0.lock();
         let at = usize::try_from(offset).unwrap();
         let end = || io::Error::from(io::ErrorKind::UnexpectedEof);
@@ -128,11 +128,11 @@ impl StorageBackend for Faulty {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> Result<(), io::Error> {
-        self.act(vec![Op::Len(usize::try_from(len).unwrap())])
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.act(vec![Op::Len(usize::try_from(len).unwrap())])?)
     }
 
-    fn sync_data(&self) -> Result<(), io::Error> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut inner = self.0.lock();
         inner.check_power()?;
         inner.unsynced.clear();
@@ -140,7 +140,7 @@ impl StorageBackend for Faulty {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<(), io::Error> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut at = usize::try_from(offset).unwrap();
         let mut rest = data;
         let mut ops = Vec::new();
@@ -150,6 +150,6 @@ impl StorageBackend for Faulty {
             ops.push(Op::Sector(at, part.to_vec()));
             (at, rest) = (at + len, after);
         }
-        self.act(ops)
+        Ok(self.act(ops)?)
     }
 }

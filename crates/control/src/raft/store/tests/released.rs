@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use redb::{Database, ReadableDatabase as _, TableDefinition};
+use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition};
 
 use super::super::FILE;
 use super::super::records::{LogEntry, record_of};
@@ -33,7 +33,7 @@ fn released_records_keep_their_bytes() {
         fs::write(&path, zstd::decode_all(&*fs::read(&file).unwrap()).unwrap()).unwrap();
         let db = Database::open(&path).unwrap();
         let tables = db.begin_read().unwrap();
-        for record in tables.open_table(LOG).unwrap().range::<u64>(..).unwrap() {
+        for record in tables.open_table(LOG).unwrap().range(..).unwrap() {
             let (index, record) = record.unwrap();
             let entry: LogEntry = open(Kind::Entry, record.value()).unwrap();
             let (at, written) = record_of(&entry).unwrap();
