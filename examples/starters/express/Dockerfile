@@ -1,5 +1,5 @@
 # The backend for production. README.md lists its variables.
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /app
 COPY . .
 RUN ./serve install

@@ -171,9 +171,9 @@ def measure(
     workers, on Redis without persistence. Those two run one job in a process, so they have a turn
     with a process for each core, and one with 32. `in-process` compares the workers inside a
     process with those of release 0.3.0, whose program RELEASED_BIN may name. Both parts install
-    what they need into target/bench, and also run with Node.js 20.
+    what they need into target/bench.
 
-    This needs PostgreSQL, redis-server and Node.js 22.18. It runs `npm ci` in
+    This needs PostgreSQL, redis-server and Node.js 26. It runs `npm ci` in
     scripts/bench/job-queues, and builds clients/typescript.
     """
     if min(jobs, backlog) < 1000 or min(rounds, groups, *sizes.values()) <= 0:

@@ -100,7 +100,7 @@ def measure(
 
     In the third table, each sender posts an event over HTTP, and the next one after the reply.
 
-    This needs PostgreSQL and Node.js 22.18. It runs `npm ci` in scripts/bench/job-queues.
+    This needs PostgreSQL and Node.js 26. It runs `npm ci` in scripts/bench/job-queues.
     """
     if events < 1000 or min(rounds, topics, senders, seconds) <= 0:
         raise Failed("give --events at least 1000, and other options more than 0")
