@@ -32,9 +32,9 @@ pub fn example(name: &str) -> PathBuf {
 /// been built. Returns the folder of the profile.
 fn build(targets: &[&str]) -> PathBuf {
     let exe = std::env::current_exe().expect("get the path of this test");
-    // TARGET[/TRIPLE]/PROFILE/deps/cluster-HASH
+    // TARGET[/TRIPLE]/PROFILE/build/PACKAGE/HASH/out/cluster-HASH
     let profile_dir =
-        exe.ancestors().nth(2).expect("tests are built in PROFILE/deps").to_path_buf();
+        exe.ancestors().nth(5).expect("tests are built below PROFILE/build").to_path_buf();
     let parent_dir = profile_dir.parent().expect("the profile's folder is in the target directory");
     let profile = match profile_dir.file_name().and_then(|name| name.to_str()) {
         Some("debug") | None => "dev",
