@@ -38,7 +38,9 @@ const FINDINGS: Record<string, Finding> = {
 
 /** Returns the code of the system or of Node.js, which `fetch` puts into the cause. */
 function codeOf(error: unknown): string {
-  const { cause, code } = error as { cause?: { code?: string }; code?: unknown };
+  const { cause, code } = error as { cause?: { code?: string; name?: string }; code?: unknown };
+  // Node.js 26 gives the errors of its parser no code.
+  if (cause?.name === 'HTTPParserError') return cause.code ?? 'HPE_UNKNOWN';
   return cause?.code ?? (typeof code === 'string' ? code : '');
 }
 
