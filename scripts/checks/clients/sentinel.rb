@@ -11,7 +11,8 @@ loop do
   time = (Time.now.to_f * 1000).to_i
   client.publish("redis-rb", time)
   puts "redis-rb accepted #{time}"
-rescue Redis::BaseError => error
+# redis-rb 4 does not wrap the reset of a new connection, which the kill of any server can cause.
+rescue Redis::BaseError, Errno::ECONNRESET => error
   puts "redis-rb failed #{error.message}"
 ensure
   client&.close
