@@ -199,9 +199,20 @@ class Site:
         return client if is_accepted(client) else None
 
     def page(self, topic: str) -> socket.socket:
-        client = wait_until("the node accepts a page", PATIENCE, self.visit)
-        exchange(client, join(topic), b'"ok"')
-        return client
+        """Memory can become short again between the connection and its join."""
+
+        def joined() -> socket.socket | None:
+            if not (client := self.visit()):
+                return None
+            reply = exchange(client, join(topic), b"}]")
+            if b'"memory_short"' in reply:
+                client.close()
+                return None
+            if b'"ok"' not in reply:
+                raise Failed(f"the node has refused a join: {reply!r}")
+            return client
+
+        return wait_until("the node accepts a page and its join", PATIENCE, joined)
 
     def redis(self) -> socket.socket:
         client = self.connect(self.node.redis)
