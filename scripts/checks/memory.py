@@ -199,7 +199,7 @@ class Site:
         return client if is_accepted(client) else None
 
     def page(self, topic: str) -> socket.socket:
-        """Memory can become short again between the connection and its join."""
+        """Returns a page that has joined. Repeats a join that is refused for lack of memory."""
 
         def joined() -> socket.socket | None:
             if not (client := self.visit()):

@@ -89,7 +89,7 @@ impl ClientTls {
         for der in authorities {
             roots.add(der).map_err(|_| "contains a certificate that can't be an authority")?;
         }
-        #[expect(deprecated, reason = "the other provider needs a large build of C code")]
+        #[expect(deprecated, reason = "aws-lc-rs needs a large build of C code")]
         let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?

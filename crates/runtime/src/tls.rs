@@ -48,8 +48,8 @@ pub use derived::{Derivation, DerivedAuthority, today};
 pub use material::{InvalidValue, Material, Part, Pems};
 pub use web::{WebMaterial, WebTls};
 
-/// Returns the algorithms for all TLS of the program. They lack post-quantum key exchange.
-#[expect(deprecated, reason = "the other provider needs a large build of C code")]
+/// Returns ring's provider for all TLS of the program. It has no post-quantum key exchange.
+#[expect(deprecated, reason = "aws-lc-rs needs a large build of C code")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

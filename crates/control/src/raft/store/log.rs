@@ -5,7 +5,7 @@
 //! only older. `Machine` saves it earlier for the entries that a start needs.
 //!
 //! Invariant: each entry up to the last one is in the log or in the snapshot, after a crash at any
-//! moment. openraft 0.9.25 purges the log while the state machine still installs the snapshot that
+//! moment. openraft 0.9.26 purges the log while the state machine still installs the snapshot that
 //! replaces it. So `purge` deletes no entry that the durable snapshot lacks: it hides those
 //! entries, and the transaction that saves the snapshot deletes them.
 
@@ -94,7 +94,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 }
 
-/// What openraft 0.9.25 requires of a log, and how this one complies:
+/// What openraft 0.9.26 requires of a log, and how this one complies:
 ///
 /// | Requirement | Here |
 /// | --- | --- |

@@ -286,7 +286,7 @@ impl ChangeSet {
     }
 }
 
-/// What openraft 0.9.25 requires of a state machine, and how this one complies:
+/// What openraft 0.9.26 requires of a state machine, and how this one complies:
 ///
 /// | Requirement | Here |
 /// | --- | --- |
