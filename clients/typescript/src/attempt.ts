@@ -1,4 +1,5 @@
 // One attempt of a job, for handlers and workers. An attempt that was stopped never counts as done.
+import { inNamespace } from './call-namespace.js';
 import { WaxwingError } from './errors.js';
 import { reasonOf } from './input.js';
 import { errorText, runJob, toStorable } from './jobs.js';
@@ -55,7 +56,8 @@ export class Attempt {
     if (this.#hasEnded) return;
     this.#hasTimedOut ||= code === 'timeout';
     this.#reason ??= new WaxwingError(code, text);
-    this.#abort?.abort(this.#reason);
+    // The signal's listeners belong to the job.
+    inNamespace((this as unknown as JobCall).namespace, () => this.#abort?.abort(this.#reason), true);
   }
 
   async run(this: Attempt & JobCall, run: RunJob<unknown, RunningJob>): Promise<JobAnswer> {

@@ -1,36 +1,50 @@
 // The current tenant: the namespace of the job, handler call, live part or event that runs.
+//
+// Invariant: the package sets the tenant around each function of the application that it calls
+// from a timer or a socket, because those keep the tenant of the code that has created them.
 import { WaxwingError } from './errors.js';
-import { warnOnce } from './options.js';
-import { runtime } from './runtime.js';
+import { runtime, type Storage } from './runtime.js';
 
-const current = runtime.createStorage?.<{ tenant?: string; isJob: boolean }>();
-let isFollowed = false;
-
-/**
- * Lets all calls without a `namespace` use that of the running job, route, live part or topic with
- * state. Call it once, at the start of each process. Without it, most calls use the app's default.
- */
-export function followTenant(): void {
-  if (!current) throw new WaxwingError('invalid', 'followTenant() needs Node.js', 'pass namespace to each call');
-  isFollowed = true;
+interface Tenants {
+  storage?: Storage<{ tenant?: string; isJob: boolean }>;
+  /** Without a storage: the number of calls that run for another namespace than `default`. */
+  untracked: number;
 }
 
-export const callNamespace = () => current?.getStore()?.tenant;
+/** A registered symbol, because a program can load both builds of the package. */
+const TENANTS = Symbol.for('waxwing.tenants');
+const tenants = ((globalThis as { [TENANTS]?: Tenants })[TENANTS] ??= {
+  storage: runtime.createStorage(),
+  untracked: 0,
+});
 
-/** The namespace of a call that names none. */
-export function followedTenant(): string | undefined {
-  const tenant = callNamespace();
-  if (!tenant || isFollowed) return tenant;
-  const text = "a call without a namespace uses the app's default, although it runs for a tenant";
-  warnOnce(`${text}; call followTenant() at the start, or pass namespace`);
-  return undefined;
+/** Does nothing. Calls without a `namespace` always use the current tenant. */
+export function followTenant(): void {}
+
+/** The namespace of a call that names none. Throws if the platform can't tell. */
+export function callNamespace(): string | undefined {
+  if (tenants.untracked === 0) return tenants.storage?.getStore()?.tenant;
+  const text = "a tenant's call is running, and this platform has no AsyncLocalStorage to follow it";
+  throw new WaxwingError('invalid', text, 'pass namespace, or set the flag nodejs_compat of Cloudflare Workers');
 }
 
-/** Calls for jobs and batches use the namespace of a running job even without `followTenant`. */
-export const jobNamespace = () => (current?.getStore()?.isJob ? callNamespace() : undefined);
+/** The namespace of the running job. `default` is `undefined`, which leaves it to the key. */
+export function jobNamespace(): string | undefined {
+  const { tenant, isJob } = tenants.storage?.getStore() ?? {};
+  return isJob && tenant !== 'default' ? tenant : undefined;
+}
 
-export function inNamespace<Result>(namespace: string | undefined, run: () => Result, isJob = false): Result {
-  const tenant = namespace === 'default' && !isFollowed ? undefined : namespace;
-  // The first use of a storage slows all promises, which an app without tenants does not need.
-  return !current || !(tenant ?? callNamespace()) ? run() : current.run({ tenant, isJob }, run);
+/** Runs a function for a tenant, or with `undefined` for none. */
+export function inNamespace<Result>(tenant: string | undefined, run: () => Result, isJob = false): Result {
+  if (tenants.storage) return tenants.storage.run({ tenant, isJob }, run);
+  if (!tenant || tenant === 'default') return run();
+  const end = () => void (tenants.untracked -= 1);
+  let result: Result | undefined;
+  tenants.untracked += 1;
+  try {
+    return (result = run());
+  } finally {
+    if (result instanceof Promise) result.then(end, end);
+    else end();
+  }
 }

@@ -5,10 +5,18 @@ import { hmac } from '@noble/hashes/hmac';
 import { sha256 } from '@noble/hashes/sha2';
 import { randomBytes } from '@noble/hashes/utils';
 import { WaxwingError } from './errors.js';
-import type { Runtime } from './runtime.js';
+import type { Runtime, Storage } from './runtime.js';
 
 declare function atob(text: string): string;
 declare function btoa(text: string): string;
+
+interface AsyncHooks {
+  AsyncLocalStorage?: new <Value>() => Storage<Value>;
+}
+
+const platform = globalThis as AsyncHooks & {
+  process?: { env?: Record<string, string>; getBuiltinModule?(name: string): AsyncHooks | undefined };
+};
 
 /** Tags of DER. */
 const TAG = { integer: 0x02, octets: 0x04, identifier: 0x06, sequence: 0x30 };
@@ -43,7 +51,7 @@ function readEd25519Key(pem: string): Uint8Array | undefined {
 }
 
 export const runtime: Runtime = {
-  variable: (name) => (globalThis as { process?: { env?: Record<string, string> } }).process?.env?.[name],
+  variable: (name) => platform.process?.env?.[name],
   readFile() {
     throw new Error('an edge function has no files; pass the option key');
   },
@@ -60,6 +68,11 @@ export const runtime: Runtime = {
   signEd25519(pem, data) {
     const key = readEd25519Key(pem);
     return key && ed25519.sign(data, key);
+  },
+  // Next.js has a global. An import would fail on platforms that lack the module.
+  createStorage() {
+    const hooks = platform.AsyncLocalStorage ? platform : platform.process?.getBuiltinModule?.('node:async_hooks');
+    return hooks?.AsyncLocalStorage && new hooks.AsyncLocalStorage();
   },
   canPin: false,
   pinnedFetch: () => () => {

@@ -29,11 +29,14 @@ export interface Runtime {
   loadClient(): Promise<typeof Client>;
   loadDisk(): Promise<typeof Disk>;
   loadWorker(): Promise<typeof runWorker>;
-  /** A value that follows asynchronous calls. Edge functions have none. */
-  createStorage?<Value>(): {
-    run<Result>(value: Value, run: () => Result): Result;
-    getStore(): Value | undefined;
-  };
+  /** `undefined` on edge platforms without `AsyncLocalStorage`. */
+  createStorage<Value>(): Storage<Value> | undefined;
+}
+
+/** A value that follows asynchronous calls. */
+export interface Storage<Value> {
+  run<Result>(value: Value, run: () => Result): Result;
+  getStore(): Value | undefined;
 }
 
 export const runtime: Runtime = {

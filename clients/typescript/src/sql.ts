@@ -1,6 +1,6 @@
 // Jobs, messages and events that commit with the application's transaction in PostgreSQL.
 import { batchRow, checkId, type BatchOptions, type NewJob } from './batches.js';
-import { followedTenant, jobNamespace } from './call-namespace.js';
+import { callNamespace } from './call-namespace.js';
 import { WaxwingError } from './errors.js';
 import { checkNames, reasonOf } from './input.js';
 import { jobRow, toStorable, type JobOptions } from './jobs.js';
@@ -64,7 +64,7 @@ export async function enqueue(
 ): Promise<number> {
   const job = jobRow(kind, payload, options);
   const values = [queue, kind, toStorable(job.payload), job.group, job.run_at, job.after, job.priority];
-  return Number(await select(tx, ENQUEUE, [...values, job.key, job.once, tenantOfJobs(namespace)]));
+  return Number(await select(tx, ENQUEUE, [...values, job.key, job.once, tenantOf(namespace)]));
 }
 
 /**
@@ -79,7 +79,7 @@ export async function enqueueBatch(
 ): Promise<number> {
   const row = batchRow(jobs, options);
   const values = [toStorable(row.jobs), row.then && toStorable(row.then), row.once];
-  return Number(await select(tx, BATCH, [...values, tenantOfJobs(options.namespace)]));
+  return Number(await select(tx, BATCH, [...values, tenantOf(options.namespace)]));
 }
 
 /** Adds jobs to a batch that has not ended: in the transaction that creates it, or from one of its jobs. */
@@ -90,7 +90,7 @@ export async function addToBatch(
   options: { namespace?: string } = {},
 ): Promise<void> {
   const { namespace } = checkOptions('addToBatch(tx, id, jobs, options)', options, ['namespace']);
-  await select(tx, ADD, [checkId(id), toStorable(batchRow(jobs).jobs), tenantOfJobs(namespace)]);
+  await select(tx, ADD, [checkId(id), toStorable(batchRow(jobs).jobs), tenantOf(namespace)]);
 }
 
 /**
@@ -134,11 +134,7 @@ export async function send(
 }
 
 function tenantOf(namespace: string | undefined): string | undefined {
-  return checkTenant(namespace ?? followedTenant());
-}
-
-function tenantOfJobs(namespace: string | undefined): string | undefined {
-  return tenantOf(namespace ?? jobNamespace());
+  return checkTenant(namespace ?? callNamespace());
 }
 
 function queryOf(tx: unknown): Transaction['query'] | undefined {

@@ -1,6 +1,6 @@
 import { checkPlain, findApp, isPublic, NODE_NAME, SET_APP, type App, type AppOptions } from '../app.js';
 import { batchRow, checkId, type Batch, type BatchOptions, type NewJob } from '../batches.js';
-import { followedTenant, jobNamespace } from '../call-namespace.js';
+import { callNamespace, jobNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { jobRow, toStorable, type JobCall, type JobOptions, type StoredJob } from '../jobs.js';
@@ -259,11 +259,12 @@ export class Http {
   }
 
   private tenantOf(namespace?: string): string | undefined {
-    return namespace ?? this.namespace ?? (this.opensAllTenants ? followedTenant() : undefined);
+    return namespace ?? this.namespace ?? (this.opensAllTenants ? callNamespace() : undefined);
   }
 
+  /** With any key, a job keeps its own namespace in calls about jobs. */
   private tenantOfJobs(namespace?: string): string | undefined {
-    return namespace ?? this.namespace ?? jobNamespace();
+    return this.tenantOf(namespace) ?? jobNamespace();
   }
 
   private async store(path: string, member: 'id' | undefined, row: { once?: string }, namespace?: string) {

@@ -109,7 +109,7 @@ export class Routes {
       progress: (value) => void progress.push(stored(value)),
       ...options,
     };
-    return { ...answerOf(await this.functionOf(job)(job)), progress };
+    return { ...answerOf(await this.functionOf(job, options.namespace)(job)), progress };
   }
 
   /** Runs a job, and returns its answer. */
@@ -118,7 +118,7 @@ export class Routes {
   decide(call: Call | OccupancyCall | MemberCall): Promise<Answer>;
   /** @internal */
   async decide(call: TopicCall | JobCall): Promise<Answer | JobAnswer> {
-    if (call.type === 'job') return this.attempts.run(call, this.functionOf(call));
+    if (call.type === 'job') return this.attempts.run(call, this.functionOf(call, call.namespace));
     const route = this.routes.find(
       ({ type, pattern, event }) =>
         type === call.type && (event === '*' || event === (call as Call).event) && matches(pattern, call.topic),
@@ -137,9 +137,14 @@ export class Routes {
     throw new WaxwingError('invalid', `a route returns a ${typeof answer}`, 'return {} or refuse(...)');
   }
 
-  private functionOf(call: JobCall): Run {
+  /** @internal Runs a job that no node has sent. Without a tenant, its calls use the app's default. */
+  runLocalJob(call: JobCall, tenant: string | undefined): Promise<JobAnswer> {
+    return this.attempts.run(call, this.functionOf(call, tenant));
+  }
+
+  private functionOf(call: JobCall, tenant: string | undefined): Run {
     const run = this.jobs.find(({ fits }) => fits(call))?.run ?? refuseJob;
-    return (job) => inNamespace(call.namespace, () => run(job), true);
+    return (job) => inNamespace(tenant, () => run(job), true);
   }
 
   private add(type: TopicCall['type'], pattern: string, event: string, decide: (call: never) => unknown): this {

@@ -1,5 +1,5 @@
 import { findApp, SET_APP, toBase64Url } from '../app.js';
-import { followedTenant } from '../call-namespace.js';
+import { callNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { TOKEN_LENGTH_MAX, toJson } from '../input.js';
 import { checkTenant } from '../key.js';
@@ -76,7 +76,7 @@ export function token(options: TokenOptions): string {
     iat: now,
     exp: now + Math.floor(expires),
     sub: Number.isSafeInteger(user) ? String(user) : user,
-    namespace: checkTenant(namespace ?? (app && followedTenant())),
+    namespace: checkTenant(namespace ?? (app && callNamespace())),
     info,
     subscribe: toList(options.subscribe),
     publish: toList(options.publish),

@@ -1,7 +1,7 @@
 // Parts of live pages: their first HTML with its token, and the routes for nodes and uploads.
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { findApp, SET_APP, toBase64Url, type App, type AppOptions } from '../app.js';
-import { followedTenant } from '../call-namespace.js';
+import { callNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { refuse, type Decide } from '../http/calls.js';
@@ -259,7 +259,7 @@ async function begin(
   options: LiveOptions<object>,
 ) {
   checkOptions('part(user, args, options)', options, OPTIONS);
-  const { namespace = followedTenant(), info, state = {}, query } = options;
+  const { namespace = callNamespace(), info, state = {}, query } = options;
   const fail = (text: string, hint: string) => {
     throw new WaxwingError('invalid', `the part '${name}' ${text}`, hint);
   };

@@ -2,7 +2,7 @@
 //
 // Invariant: the pieces of an output leave in order, and a repeated piece keeps its number.
 import { findApp, type App, type AppOptions } from '../app.js';
-import { callNamespace } from '../call-namespace.js';
+import { callNamespace, inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { readSecret } from '../http/calls.js';
 import { http, type Http, type TenantOptions } from '../http/http.js';
@@ -15,7 +15,7 @@ import { runtime } from '../runtime.js';
 import { html, isHtml, type Html } from './html.js';
 import { toHex } from './uploads.js';
 
-/** In Node.js, `namespace` defaults to that of the part, route or job. In a view, pass it. */
+/** `namespace` defaults to that of the part, route or job. In a view, pass it. */
 export interface PieceOptions extends TenantOptions, AppOptions {}
 
 /** Appends to the elements with `data-waxwing-output`. No call waits for a node. */
@@ -54,7 +54,7 @@ const LOCAL_JOBS_MAX = 100;
 /** Codes of errors that a repeat does not mend. */
 const FINAL = /^(invalid.*|bad_.*|forbidden|unauthenticated|other_namespace|.*_too_large)$/;
 
-const captures = runtime.createStorage?.<Capture>();
+const captures = runtime.createStorage<Capture>();
 /** A client remembers which node answers. */
 const clients = new WeakMap<App, Http>();
 let hasWarned = false;
@@ -225,8 +225,8 @@ export async function startWork(
   payload: Json = {},
   { app, ...options }: JobOptions & AppOptions = {},
 ): Promise<void> {
-  options.namespace ??= callNamespace();
-  const place = { namespace: options.namespace ?? 'default', group: String(options.group ?? '') };
+  const namespace = (options.namespace ??= callNamespace());
+  const place = { ...(namespace && { namespace }), group: String(options.group ?? '') };
   if (captures?.getStore()) return void (await routes.testJob(queue, kind, payload, place));
   try {
     await clientOf(app).enqueue(queue, kind, payload, options);
@@ -241,10 +241,10 @@ export async function startWork(
       const text = `this process already runs ${LOCAL_JOBS_MAX} jobs`;
       throw new WaxwingError('busy', text, 'try again later, or set database.url to get a queue');
     }
-    const job = { ...place, id: `job_local_${++localJobs}`, time: Date.now(), queue, kind };
+    const job = { namespace: 'default', ...place, id: `job_local_${++localJobs}`, time: Date.now(), queue, kind };
     const stored = JSON.parse(toStorable(payload)) as Json;
     runningJobs += 1;
-    const ended = routes.decide({ ...job, type: 'job', attempt: 1, payload: stored });
+    const ended = routes.runLocalJob({ ...job, type: 'job', attempt: 1, payload: stored }, namespace);
     void ended.finally(() => (runningJobs -= 1));
   }
 }
@@ -266,7 +266,7 @@ function senderTo(topic: string, { namespace = callNamespace(), app }: PieceOpti
   if (capture) return (piece) => Promise.resolve(piece && record(capture, topic, piece));
   const [key, client] = [readSecret(undefined, app), clientOf(app)];
   const options = { confirm: 'cluster', namespace } as const;
-  return (value) => {
+  const send: Send = (value) => {
     if (!value) return client.publish(topic, '', options);
     const mend = (_: string, it: unknown) => (typeof it === 'string' ? wellFormed(it) : it);
     const piece = JSON.stringify(value, mend);
@@ -274,6 +274,8 @@ function senderTo(topic: string, { namespace = callNamespace(), app }: PieceOpti
     const event = 'list' in value ? 'waxwing:rows' : 'waxwing:output';
     return client.publish(topic, { piece, mac }, { ...options, event });
   };
+  // A tenant's code may write to an output that has no namespace.
+  return (value) => inNamespace(namespace, () => send(value));
 }
 
 function record({ texts, rows }: Capture, topic: string, piece: Piece): void {

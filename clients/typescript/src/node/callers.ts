@@ -1,5 +1,5 @@
 // Finds the functions that wait for a call, so that the call does not wait for them in turn.
-// `AsyncLocalStorage` would slow down all promises of the process, so this reads V8's stack trace.
+// A loop's body is no function that `AsyncLocalStorage` could wrap, so this reads V8's stack trace.
 
 const DEPTH = 30;
 

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { encode, Message, type Data, type Person, type PersonEvent, type Published } from '../model.js';
@@ -242,7 +243,9 @@ export class Client {
     this.check(call, options, ['group', 'concurrency']);
     const concurrency = options.concurrency ?? 64;
     const member = this.newMember(topic, { group: options.group ?? 'default', prefetch: concurrency });
-    const service = new Service(member, responder, this.requests, { concurrency, timeout: this.settings.timeout });
+    const { namespace, timeout } = this.settings;
+    const respond: Responder = (request) => inNamespace(namespace, () => responder(request));
+    const service = new Service(member, respond, this.requests, { concurrency, timeout });
     const forget = () => this.services.delete(service);
     this.services.add(service);
     service.ended.then(forget, forget);

@@ -1,6 +1,7 @@
 // Reports the failures of messages that request no reply: to the log, a callback and `flush`.
 // Invariant: each failure reaches the flushes that are running, and the next one unless they cover
 // all earlier publishes.
+import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { reasonOf } from '../input.js';
 import type { Settings } from './settings.js';
@@ -40,13 +41,13 @@ export class Losses {
 
   /** Reports the end of a connection. */
   unconfirmed(count: number): void {
-    const { warn, onUnconfirmed } = this.settings;
+    const { warn, onUnconfirmed, namespace } = this.settings;
     const text = this.closing.aborted
       ? `closed with up to ${count} messages that have not reached a node`
       : `a connection ended with up to ${count} messages that may not have reached a node`;
     warn(text);
-    Promise.resolve(count)
-      .then(onUnconfirmed)
+    Promise.resolve()
+      .then(() => inNamespace(namespace, () => onUnconfirmed?.(count)))
       .catch((error: unknown) => warn(`onUnconfirmed has failed: ${reasonOf(error)}`));
     this.fail(new WaxwingError('outcome_unknown', text));
   }

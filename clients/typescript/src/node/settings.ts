@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { checkPlain, findApp, isPublic, NODE_NAME, type AppOptions } from '../app.js';
+import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { fromFiles } from '../files.js';
 import { accessHeaders, checkTenant, findKey } from '../key.js';
@@ -68,9 +69,10 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
   const variable = process.env['WAXWING_NODES'];
   const given = checkAddresses(addresses.length > 0 || !variable ? addresses : variable.split(','));
   const ca = options.ca ?? (process.env['WAXWING_CA'] || undefined);
+  const namespace = checkTenant(options.namespace?.trim() || undefined);
   const onWarning = options.onWarning ?? ((text) => console.warn(`waxwing: ${text}`));
   // An error of the application's function must not interrupt the session.
-  const warn = (text: string) => queueMicrotask(() => onWarning(text));
+  const warn = (text: string) => queueMicrotask(() => inNamespace(namespace, () => onWarning(text)));
   const currentKey = findKey(options, warn);
   const key = currentKey();
   const app = findApp(options.app, given.length > 0 || Boolean(key || ca));
@@ -92,7 +94,6 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
   const isSecure = pinned || (options.tls ?? (ca || options.cert));
   const roots = ca || (pinned ? undefined : process.env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH']); // as gRPC's libraries
   const tls = isSecure ? fromFiles([roots, options.cert, options.certKey], readTls, warn) : undefined;
-  const namespace = checkTenant(options.namespace?.trim() || undefined);
   return {
     addresses: given.length > 0 ? given : (app?.grpc ?? [DEFAULT_NODE]),
     hasDefaultNode: given.length === 0 && !app,

@@ -6,7 +6,7 @@ import type { StateCall } from '../state.js';
 /** How long a request waits for the end of its function, which may await the request later. */
 const PATIENCE_MS = 2000;
 
-const running = runtime.createStorage?.<{ call: StateCall; ended: Promise<void> }>();
+const running = runtime.createStorage<{ call: StateCall; ended: Promise<void> }>();
 
 /** Runs the function for a call, and notes that it blocks its topic. A join blocks none. */
 export async function runBlocking(call: StateCall, run: () => unknown): Promise<unknown> {

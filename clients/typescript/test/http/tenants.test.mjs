@@ -1,10 +1,15 @@
 // Tests the current tenant: where a call of a node sets it, and which methods read it.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { Agent, request } from 'node:http';
+import { createRequire } from 'node:module';
 import { test } from 'node:test';
-import { followTenant, handler, http, live, liveHandler, publish, Routes, send, stateful } from 'waxwing-client';
+import { setImmediate } from 'node:timers/promises';
+import { capturePieces, connect, handler, http, live, liveHandler, output, publish, Routes } from 'waxwing-client';
+import { send, startWork, stateful } from 'waxwing-client';
 import { inNamespace } from '../../dist/esm/call-namespace.js';
-import { signed } from '../live/calls.mjs';
-import { VECTORS } from '../nodes.mjs';
+import { answerOf, serve, signed } from '../live/calls.mjs';
+import { startCluster, VECTORS } from '../nodes.mjs';
 
 process.env.WAXWING_APP = VECTORS.without_tls;
 
@@ -31,28 +36,19 @@ const CALLS = {
 /** The members that an application doesn't call, or that send nothing. */
 const OTHERS = 'constructor endpoints nodeCount pagesUrl pagesUrls progress store tenantOf tenantOfJobs work';
 
-async function namespaceOf(name, options = {}, settings = {}) {
+async function namespaceOf(name, options = {}, settings = {}, create = http) {
   let namespace;
   const fetch = async (_, { headers }) => {
     namespace = headers['waxwing-namespace'];
     return Response.json({ error: { code: 'forbidden', message: 'no', hint: '' } }, { status: 403 });
   };
-  const client = http({ fetch, ...settings });
+  const client = create({ fetch, ...settings });
   if (name === 'token') return JSON.parse(Buffer.from(client.token(options).split('.')[1], 'base64url')).namespace;
   await assert.rejects(client[name](...CALLS[name], options), { code: 'forbidden' }, name);
   return namespace;
 }
 
-// The order of the tests counts, because `followTenant` can't be undone.
-test('without followTenant, a publish keeps the default and warns once', async (t) => {
-  const warn = t.mock.method(console, 'warn', () => {});
-  const names = () => Promise.all(['enqueue', 'publish', 'count'].map((name) => namespaceOf(name)));
-  assert.deepEqual(await inNamespace('acme', names, true), ['acme', undefined, undefined]);
-  assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text.includes('followTenant()')), [true]);
-});
-
 test('each method follows the tenant', async () => {
-  followTenant();
   const members = Object.getOwnPropertyNames(Object.getPrototypeOf(http()));
   for (const name of members.filter((it) => !OTHERS.split(' ').includes(it))) {
     assert.equal(await namespaceOf(name), undefined, name);
@@ -90,4 +86,99 @@ test('each call of a node runs for its tenant', async () => {
     await answer(new Request('http://localhost/', { method: 'POST', ...request }));
   }
   assert.deepEqual(seen, calls.map(() => 'acme'));
+});
+
+test('job enqueues in its tenant with any key', async () => {
+  const enqueue = () => namespaceOf('enqueue', {}, { key: 'wx_abcdefghij_secret' });
+  assert.equal(await inNamespace('acme', enqueue, true), 'acme');
+  assert.equal(await inNamespace('default', enqueue, true), undefined);
+});
+
+test('both builds of the package share the tenant', async () => {
+  const other = createRequire(import.meta.url)('waxwing-client');
+  assert.equal(await inNamespace('acme', () => namespaceOf('publish', {}, {}, other.http)), 'acme');
+});
+
+test("listener of a job's signal has its tenant", async () => {
+  let seen;
+  const routes = new Routes().job('q', 'k', ({ signal }) => {
+    signal.addEventListener('abort', () => (seen = namespaceOf('publish')));
+    return once(signal, 'abort');
+  });
+  await answerOf({ type: 'job', id: 'job_1', namespace: 'acme', queue: 'q', kind: 'k', timeout: 0.01 }, routes);
+  assert.equal(await seen, 'acme');
+});
+
+test('next request of a connection has no tenant', async (t) => {
+  const note = async () => ({ response: { namespace: await namespaceOf('publish') } });
+  const [route, sockets] = [liveHandler(note), new Set()];
+  const url = await serve(t, (incoming, response) => {
+    sockets.add(incoming.socket);
+    if (incoming.method === 'POST') route(incoming, response);
+    else void note().then((it) => response.end(JSON.stringify(it)));
+  });
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const seen = [];
+  for (const namespace of ['acme', undefined, 'other', undefined]) {
+    const { body, ...options } = namespace ? signed({ type: 'join', topic: 'room', namespace }) : {};
+    const [response] = await once(request(url, { agent, ...options }).end(body), 'response');
+    seen.push(JSON.parse((await response.toArray()).join('')).response.namespace);
+  }
+  assert.deepEqual([seen, sockets.size], [['acme', undefined, 'other', undefined], 1]);
+});
+
+test("work without a tenant keeps the app's default", async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  t.mock.method(globalThis, 'fetch', async () => {
+    return Response.json({ error: { code: 'no_database', message: 'no', hint: '' } }, { status: 409 });
+  });
+  let ran;
+  const routes = new Routes().job('q', 'k', () => void ran(namespaceOf('publish')));
+  const starts = [
+    () => startWork(routes, 'q', 'k'),
+    () => capturePieces(() => startWork(routes, 'q', 'k')),
+  ];
+  const tenantOf = (start) => new Promise((resolve, reject) => ((ran = resolve), start().catch(reject)));
+  for (const start of starts) {
+    assert.deepEqual([await inNamespace('acme', () => tenantOf(start)), await tenantOf(start)], ['acme', undefined]);
+  }
+  assert.equal(await tenantOf(() => routes.testJob('q', 'k')), undefined);
+  assert.equal(await tenantOf(() => routes.testJob('q', 'k', {}, { namespace: 'acme' })), 'acme');
+});
+
+test('output keeps its namespace when a tenant writes', async (t) => {
+  const seen = [];
+  let onPiece;
+  t.mock.method(globalThis, 'fetch', async (_, { headers }) => {
+    seen.push(headers['waxwing-namespace']);
+    onPiece?.();
+    return Response.json({ id: '1' });
+  });
+  await output('lv:log', {}, async (out) => {
+    await setImmediate(); // the first piece has left
+    inNamespace('acme', () => out.text('a'));
+    await new Promise((resolve) => (onPiece = resolve));
+  });
+  assert.deepEqual(seen, [undefined, undefined, undefined]);
+});
+
+test("callbacks of a gRPC client have its session's tenant", async (t) => {
+  const cluster = await startCluster({ nodes: 1 });
+  t.after(() => cluster.stop());
+  for (const namespace of [undefined, 'own']) {
+    const seen = [];
+    const note = () => void seen.push(namespaceOf('publish'));
+    // The first user of a shared client creates it.
+    const client = await inNamespace('acme', async () => {
+      const created = await connect(cluster.grpc[0], { app: '', namespace, onWarning: note });
+      await created.serve('ask', () => {
+        note();
+        throw new Error('causes a warning');
+      });
+      return created;
+    });
+    await client.request('ask').catch(() => {});
+    await client.close();
+    assert.deepEqual(await Promise.all(seen), [namespace, namespace]);
+  }
 });
