@@ -5,25 +5,31 @@ from __future__ import annotations
 import asyncio
 import json
 from base64 import urlsafe_b64decode
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from inspect import getmembers, iscoroutine, isfunction
+from multiprocessing import get_context
+from threading import Barrier
 from typing import Any
 
 import django_project  # noqa: F401 (sets up Django)
 import pytest
 from conftest import VECTORS
-from django.db import transaction
+from django.db import connection, transaction
 from django.test import RequestFactory
 from django_project.settings import HANDLER_SECRET
+from scenario import new_topic, scenario
 from test_handlers import JOIN, SECRET, sign
 from test_jobs import call
 
-from waxwing_client._tenant import in_tenant
+import waxwing_client
+from waxwing_client import connect
+from waxwing_client._tenant import in_tenant, tenant_of
 from waxwing_client._transport import Transport
-from waxwing_client.django import Live, client, handler, job, use
+from waxwing_client.django import Live, client, handler, job, render_live, use
 from waxwing_client.handlers import Call, Routes, respond
 from waxwing_client.http import Http
 from waxwing_client.state import StateTopic
-from waxwing_client.testing import Fake
+from waxwing_client.testing import Cluster, Fake
 
 JOBS = [{"queue": "q", "kind": "k"}]
 #: The arguments of each method that sends a request.
@@ -160,3 +166,81 @@ def test_other_frameworks_run_each_call_for_its_tenant() -> None:
         respond(announce, SECRET, sign(body), body)
         asyncio.run(routed(announce_later)(Call("join", "1", "room", "acme", "page", 1)))
     assert (len(fake.messages_of("acme")), fake.messages) == (2, [])
+
+
+def test_commit_hooks_of_list_keep_their_tenants(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    body = json.dumps([{**JOIN, "namespace": it} for it in ("acme", "other")]).encode()
+    headers = sign(body, HANDLER_SECRET)
+    request = RequestFactory().post("/", body, "application/json", headers=headers)
+    with use(fake := Fake()):
+        handler(announce_after_commit)(request)
+    assert [len(fake.messages_of(it)) for it in ("acme", "other", "default")] == [1, 1, 0]
+
+
+def test_commit_hook_of_first_render_keeps_its_tenant() -> None:
+    class LateAnnouncer(Live):
+        def render(self) -> str:
+            transaction.on_commit(announce)
+            return ""
+
+    with use(fake := Fake()), transaction.atomic():
+        transaction.on_commit(announce)
+        render_live(RequestFactory().get("/"), LateAnnouncer, namespace="acme")
+    assert (len(fake.messages_of("acme")), len(fake.messages)) == (1, 1)
+
+
+def test_with_tenant_leaves_no_tenant_in_pool() -> None:
+    both = Barrier(2, timeout=20)
+
+    def look(_: int) -> str | None:
+        both.wait()
+        return tenant_of(None)
+
+    with ThreadPoolExecutor(2) as pool:
+        with in_tenant("acme"):
+            assert list(pool.map(waxwing_client.with_tenant(look), range(2))) == ["acme", "acme"]
+        assert list(pool.map(look, range(2))) == [None, None]
+
+
+def test_with_tenant_serves_coroutines_and_processes() -> None:
+    async def look() -> str | None:
+        await asyncio.sleep(0)
+        return tenant_of(None)
+
+    with in_tenant("acme"):
+        later, elsewhere = waxwing_client.with_tenant(look), waxwing_client.with_tenant(tenant_of)
+    assert asyncio.run(later()) == "acme"
+    with ProcessPoolExecutor(1, get_context("spawn")) as pool:
+        assert pool.submit(elsewhere, None).result() == "acme"
+
+
+@pytest.mark.parametrize("namespace", [None, "own"])
+@pytest.mark.parametrize("is_fake", [True, False])
+@scenario
+async def test_service_runs_for_its_sessions_tenant(
+    request: pytest.FixtureRequest, is_fake: bool, namespace: str | None
+) -> None:
+    if is_fake:
+        shared = Fake().connect(namespace=namespace)
+    else:
+        cluster: Cluster = request.getfixturevalue("cluster")
+        shared = connect(cluster.grpc[0], namespace=namespace)
+    with in_tenant("acme"):  # The first user of a shared client opens it.
+        await shared
+        await shared.serve(topic := new_topic(), lambda _: [tenant_of(None)])
+    async with shared:
+        assert (await shared.request(topic)).json() == [namespace]
+
+
+def test_loss_is_reported_for_the_sessions_tenant() -> None:
+    seen = []
+    with in_tenant("acme"):
+        for namespace in (None, "own"):
+            shared = connect(
+                "127.0.0.1:1",
+                namespace=namespace,
+                on_unconfirmed=lambda _: seen.append(tenant_of(None)),
+            )
+            shared._session.losses.unconfirmed(1, is_closed=False)
+    assert seen == [None, "own"]

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from ._tenant import with_tenant
 from .errors import NoNodeError, WaxwingError
 from .events import Changed, Gap, Joined, Left
 from .model import Message, Person, Presence, Published
@@ -41,6 +42,7 @@ __all__ = [
     "connect",
     "literal",
     "token",
+    "with_tenant",
 ]
 
 # These modules import gRPC, which programs with `waxwing_client.http` do not need.

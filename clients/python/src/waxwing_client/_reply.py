@@ -8,6 +8,7 @@ import logging
 from collections.abc import Awaitable, Callable
 
 from ._json import utf8
+from ._tenant import in_tenant
 from ._trace import in_trace
 from .model import Message, encode
 
@@ -17,11 +18,16 @@ RequestHandler = Callable[[Message], object]
 _ERROR_MAX = 1_000
 
 
-async def run_handler(handler: RequestHandler, message: Message) -> tuple[bytes, str]:
-    """Return the payload of the reply, and the text of an error if the handler has failed."""
+async def run_handler(
+    handler: RequestHandler, message: Message, namespace: str | None
+) -> tuple[bytes, str]:
+    """Return the payload of the reply, and the text of an error if the handler has failed.
+
+    The handler runs for the session's namespace, and not for the tenant that opened the service.
+    """
     parent = message.headers.get("traceparent", "")
     try:
-        with in_trace(parent if "-" in parent else None):
+        with in_trace(parent if "-" in parent else None), in_tenant(namespace):
             result = handler(message)
             return encode(await _result(result) if inspect.isawaitable(result) else result), ""
     except Exception as error:

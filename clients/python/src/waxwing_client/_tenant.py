@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial, update_wrapper
+from inspect import iscoroutinefunction
+from typing import Any, ParamSpec, TypeVar, cast
 
 from ._options import check_tenant
 
-_current: ContextVar[tuple[str | None, bool]] = ContextVar("tenant", default=(None, False))
+_Parameters = ParamSpec("_Parameters")
+_Result = TypeVar("_Result")
+#: The namespace, and whether it is that of a job.
+_Tenant = tuple[str | None, bool]
+
+_current: ContextVar[_Tenant] = ContextVar("tenant", default=(None, False))
 
 
 @contextmanager
@@ -19,6 +27,30 @@ def in_tenant(namespace: str | None, *, is_job: bool = False) -> Iterator[None]:
         yield
     finally:
         _current.reset(before)
+
+
+def with_tenant(function: Callable[_Parameters, _Result]) -> Callable[_Parameters, _Result]:
+    """Return a function that runs for the current tenant: `pool.submit(with_tenant(send), user)`.
+
+    Call it inside the job or handler, for each function that you pass to a thread or a pool.
+    Several threads can call the result at once, and none keeps the tenant afterwards.
+    """
+    # Unlike a closure, a partial can be sent to another process.
+    bound = partial(_await if iscoroutinefunction(function) else _call, _current.get(), function)
+    update_wrapper(bound, function, ("__name__", "__qualname__", "__doc__"), ())
+    return cast("Callable[_Parameters, _Result]", bound)
+
+
+def _call(tenant: _Tenant, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+    with in_tenant(tenant[0], is_job=tenant[1]):
+        return function(*args, **kwargs)
+
+
+async def _await(
+    tenant: _Tenant, function: Callable[..., Awaitable[Any]], /, *args: Any, **kwargs: Any
+) -> Any:
+    with in_tenant(tenant[0], is_job=tenant[1]):
+        return await function(*args, **kwargs)
 
 
 def tenant_of(namespace: str | None) -> str | None:

@@ -147,7 +147,8 @@ class Service(AsyncResource):
             timeout_ms = message.headers.get("waxwing-timeout-ms", "")
             if timeout_ms.isdecimal() and (time.monotonic() - arrived) * 1000 >= float(timeout_ms):
                 return  # The caller has given up.
-            payload, failure = await run_handler(self._handler, message)
+            namespace = self._session.settings.namespace or None
+            payload, failure = await run_handler(self._handler, message, namespace)
             if reply_to := message.headers.get("waxwing-reply-to"):
                 response = pb.CallResponse(reply_to=reply_to, payload=payload, error=failure)
                 await self._requests.respond(response)

@@ -18,9 +18,9 @@ from django.http import Http404, QueryDict
 
 from .._convert import convert, plain, takes_list
 from .._json import dumps
-from .._tenant import in_tenant
 from ._accounts import without_key
 from ._locale import LANGUAGE, ZONE, in_locale
+from ._tenant import in_tenant_with_hooks
 from .actions import RunningEvent, running
 from .client import setting
 from .form import FormData
@@ -71,7 +71,7 @@ def answer_or_refuse(function: Callable[[], Json]) -> Json:
 
 def run(cls: type[Live], call: Json) -> Json:
     """Run the event or `on_url` if the call has one, and render."""
-    with in_locale(call["args"]), in_tenant(call.get("namespace")), running(None):
+    with in_locale(call["args"]), in_tenant_with_hooks(call.get("namespace")), running(None):
         if call["type"] == "live_event" and call["event"] != _RENDER_EVENT:
             return _run_event(cls, call)
         result: Json = {}

@@ -23,6 +23,7 @@ from ..errors import SettingError, WaxwingError
 from ..handlers import Answer, Call, Request, Routes, read, refuse
 from ._accounts import OUTDATED, find_outdated, without_key
 from ._calls import answer as answer_live
+from ._tenant import in_tenant_with_hooks
 from .client import setting
 from .jobs import answer as answer_job
 from .topics import answer as answer_topic
@@ -73,13 +74,10 @@ def handler(
             return request
 
         def answer(it: Call) -> Answer:
-            with in_trace(it.traceparent), in_tenant(it.namespace):
+            with in_trace(it.traceparent), in_tenant_with_hooks(it.namespace):
                 return _own(it, request, http_request) if _is_own(it) else _finish(function(it))
 
         with ExitStack() as stack:
-            # The functions of `on_commit` run after the calls.
-            if len(namespaces := {it.namespace for it in request.calls}) == 1:
-                stack.enter_context(in_tenant(namespaces.pop()))
             if any(it.type != "job" for it in request.calls):
                 for alias, database in connections.settings.items():
                     if database["ATOMIC_REQUESTS"] and alias not in set(non_atomic):

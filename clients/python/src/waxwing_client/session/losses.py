@@ -14,6 +14,7 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
+from .._tenant import in_tenant
 from ..errors import NoNodeError, WaxwingError
 from .resource import spawn
 from .timeout import wait_for
@@ -27,8 +28,10 @@ _REFUSAL_INTERVAL = 10.0
 class Losses:
     """The warnings of all streams of a client."""
 
-    def __init__(self, on_unconfirmed: Callable[[int], object] | None) -> None:
-        self._on_unconfirmed = on_unconfirmed
+    def __init__(
+        self, on_unconfirmed: Callable[[int], object] | None, namespace: str | None
+    ) -> None:
+        self._on_unconfirmed, self._namespace = on_unconfirmed, namespace
         #: By code: the time of the last warning, and the number of later refusals.
         self._refusals: dict[str, tuple[float, int]] = {}
 
@@ -39,8 +42,11 @@ class Losses:
             text = f"closed with up to {count} messages that have not reached a node"
         log.warning("%s", text)
         try:
-            if self._on_unconfirmed and inspect.iscoroutine(call := self._on_unconfirmed(count)):
-                spawn(call)
+            with in_tenant(self._namespace):
+                if inspect.iscoroutine(
+                    call := self._on_unconfirmed and self._on_unconfirmed(count)
+                ):
+                    spawn(call)
         except Exception:
             log.exception("on_unconfirmed has failed")
         return NoNodeError(text, code="outcome_unknown")

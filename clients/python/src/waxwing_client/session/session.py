@@ -55,7 +55,7 @@ class Session:
         self.settings = settings
         self.topics = Topics(self)
         self.presences = Presences(self)
-        self.losses = Losses(settings.on_unconfirmed)
+        self.losses = Losses(settings.on_unconfirmed, settings.namespace or None)
         self._flushes = Flushes()
         #: These have streams of their own, and end with the client.
         self.services: set[AsyncResource] = set()

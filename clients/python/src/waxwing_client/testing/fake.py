@@ -73,7 +73,7 @@ class Fake(Http):
         """Return an asynchronous client for the same topics."""
         from .fake_client import FakeClient
 
-        return cast("Client", FakeClient(self._memory(namespace)))
+        return cast("Client", FakeClient(self._memory(namespace), namespace))
 
     def publish(
         self,

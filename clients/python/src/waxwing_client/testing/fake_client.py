@@ -27,8 +27,8 @@ from .memory import Event, Memory
 class FakeClient(AsyncResource):
     """Has the methods of `waxwing_client.Client`."""
 
-    def __init__(self, memory: Memory) -> None:
-        self._memory = memory
+    def __init__(self, memory: Memory, namespace: str | None) -> None:
+        self._memory, self._namespace = memory, namespace
         self._streams: list[FakeEvents] = []
 
     async def _open(self) -> None:
@@ -98,7 +98,7 @@ class FakeClient(AsyncResource):
         self, topic: str, handler: RequestHandler, *, group: str = "default", concurrency: int = 64
     ) -> FakeService:
         check_service(handler, group, concurrency)
-        service = FakeService(self._memory, topic, handler, group, concurrency)
+        service = FakeService(self._memory, self._namespace, topic, handler, group, concurrency)
         self._streams.append(service)
         return service
 
@@ -213,10 +213,16 @@ class FakeService(FakeEvents):
     """Answers the requests of all clients of the same `Fake`."""
 
     def __init__(
-        self, memory: Memory, topic: str, handler: RequestHandler, group: str, concurrency: int
+        self,
+        memory: Memory,
+        namespace: str | None,
+        topic: str,
+        handler: RequestHandler,
+        group: str,
+        concurrency: int,
     ) -> None:
         super().__init__(memory, (topic,), (), None, group)
-        self._handler, self._concurrency = handler, concurrency
+        self._namespace, self._handler, self._concurrency = namespace, handler, concurrency
         self._workers: list[asyncio.Task[None]] = []
 
     async def _open(self) -> None:
@@ -234,7 +240,7 @@ class FakeService(FakeEvents):
 
     async def _work(self) -> None:
         async for message in self:
-            reply = await run_handler(self._handler, message)
+            reply = await run_handler(self._handler, message, self._namespace)
             if caller := self._memory.callers.get(message.headers.get("waxwing-reply-to")):
                 caller(reply)
 
