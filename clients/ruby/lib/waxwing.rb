@@ -18,6 +18,14 @@ module Waxwing
     def client
       @client ||= Http.new
     end
+
+    # Returns a proc that runs the block for the current tenant, in any thread or fiber:
+    #
+    #   Thread.new(&Waxwing.with_tenant { Waxwing.client.publish("room:1", "done") })
+    def with_tenant(&block)
+      namespace = Tenant.current
+      proc { |*values, **options| Tenant.with(namespace) { block.call(*values, **options) } }
+    end
   end
 end
 

@@ -84,4 +84,17 @@ class EndpointTest < Minitest::Test
                                           _1.map(&:text)
                                         end)
   end
+
+  def test_with_tenant_carries_tenant_into_thread
+    fake = Waxwing::Fake.new
+    log = nil
+    @routes.leave("*") { (log = Waxwing.with_tenant { fake.publish("log", _1) }).nil? }
+    post({ type: "leave", topic: "room:1", namespace: "acme" })
+    Thread.new do
+      log.call("left")
+      fake.publish("log", "later")
+    end.join
+    assert_equal %w[left], fake.messages_of("acme").map(&:text)
+    assert_equal %w[later], fake.messages.map(&:text)
+  end
 end
