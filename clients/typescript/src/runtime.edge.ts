@@ -1,9 +1,9 @@
 // Replaces `runtime.ts` in the build for edge functions, which have no modules of Node.js. A library
 // signs, because `token` returns its result at once, and Web Crypto only returns promises.
-import { ed25519 } from '@noble/curves/ed25519';
-import { hmac } from '@noble/hashes/hmac';
-import { sha256 } from '@noble/hashes/sha2';
-import { randomBytes } from '@noble/hashes/utils';
+import { ed25519 } from '@noble/curves/ed25519.js';
+import { hmac } from '@noble/hashes/hmac.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { randomBytes } from '@noble/hashes/utils.js';
 import { WaxwingError } from './errors.js';
 import type { Runtime, Storage } from './runtime.js';
 

@@ -34,7 +34,7 @@ export type Outcome<T> = { status: number; mayHaveCounted?: boolean } & (
 );
 
 /** Otherwise, Next.js would keep the answer. */
-const noStore = { cache: 'no-store' };
+const noStore = { cache: 'no-store' } as const;
 /** Nodes refuse a longer path. They don't read a much longer one to its end, so the answer can be lost. */
 const PATH_MAX = 8192;
 /** Timers can't wait longer. */

@@ -114,7 +114,7 @@ function memoryStorage(): UploadStorage {
   return {
     async put(key, chunks) {
       const all = [];
-      for await (const chunk of chunks) all.push(chunk);
+      for await (const chunk of chunks) all.push(new Uint8Array(chunk));
       files.set(key, new Blob(all));
     },
     get: async (key) => new Uint8Array(await files.get(key)!.arrayBuffer()),

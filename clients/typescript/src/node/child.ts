@@ -73,5 +73,5 @@ export async function runChild(routes: Routes, sendProgress: SendProgress): Prom
     });
   });
   clearInterval(beat);
-  process.disconnect();
+  process.disconnect!();
 }
