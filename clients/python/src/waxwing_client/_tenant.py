@@ -36,7 +36,8 @@ def with_tenant(function: Callable[_Parameters, _Result]) -> Callable[_Parameter
     Several threads can call the result at once, and none keeps the tenant afterwards.
     """
     # Unlike a closure, a partial can be sent to another process.
-    bound = partial(_await if iscoroutinefunction(function) else _call, _current.get(), function)
+    run: Callable[..., Any] = _await if iscoroutinefunction(function) else _call
+    bound = partial(run, _current.get(), function)
     update_wrapper(bound, function, ("__name__", "__qualname__", "__doc__"), ())
     return cast("Callable[_Parameters, _Result]", bound)
 

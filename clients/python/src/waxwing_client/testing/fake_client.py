@@ -27,7 +27,7 @@ from .memory import Event, Memory
 class FakeClient(AsyncResource):
     """Has the methods of `waxwing_client.Client`."""
 
-    def __init__(self, memory: Memory, namespace: str | None) -> None:
+    def __init__(self, memory: Memory, namespace: str | None = None) -> None:
         self._memory, self._namespace = memory, namespace
         self._streams: list[FakeEvents] = []
 
