@@ -29,6 +29,8 @@ pub enum PartError {
     OtherUser,
     #[error("the state has {len} bytes, and the limit live_state is {max}; store less in it")]
     StateTooLarge { len: usize, max: usize },
+    #[error("the page keeps its state in a format that this node does not know; reload the page")]
+    UnknownSeal,
     #[error("the event is invalid: {0}")]
     InvalidEvent(&'static str),
     #[error("the part has no such topic; name it in topics, and begin it with lv:")]
@@ -52,6 +54,7 @@ impl PartError {
             Self::Off => "live_off",
             Self::OtherUser => "other_user",
             Self::StateTooLarge { .. } => "state_too_large",
+            Self::UnknownSeal => "unknown_seal",
             Self::InvalidEvent(_) => "invalid_event",
             Self::UnknownTopic => "unknown_topic",
             Self::TooManyEvents => "too_many_events",

@@ -38,7 +38,7 @@ pub fn event(input: &[u8]) -> Option<String> {
 
 /// The claim `live` of a token.
 pub fn claim(input: &[u8]) -> Option<String> {
-    Some(format!("{:?}", Claim::parse(input, "lv:a").ok()?))
+    Some(format!("{:?}", Claim::parse(input, "lv:a", &handler()).ok()?))
 }
 
 /// The answer to a render, to an event, or to a list of both.
@@ -51,21 +51,25 @@ pub fn answer(input: &[u8]) -> Option<String> {
     answers.iter().any(Option::is_some).then(|| format!("{answers:?}"))
 }
 
-/// The state in a seal. A seal may open only if it has the signature of its state.
+/// The state in a seal. A seal opens only for its own user.
 pub fn seal(input: &[u8]) -> Option<String> {
-    let (url, secret) = (Some("http://a/".into()), Some(format!("whsec_{}", "a".repeat(32))));
-    let handler = Handler::new(&RawHandler { url, secret, ..RawHandler::default() });
-    let handler = &handler.expect("a valid handler");
+    let handler = &handler();
     let sealer = Sealer { handler, namespace: "shop", user: Some("ann"), name: "A", args: "{}" };
+    let other = Sealer { user: Some("bob"), ..sealer };
     let input = std::str::from_utf8(input).ok()?;
 
     let own_state = format!("{{{input}");
-    let own_seal = sealer.seal(&own_state);
-    assert_eq!(sealer.open(&own_seal), Some(&*own_state));
-    assert_eq!(Sealer { user: Some("bob"), ..sealer }.open(&own_seal), None);
+    for own_seal in [sealer.encrypt(&own_state), sealer.sign(&own_state)] {
+        assert_eq!(sealer.open(&own_seal), Ok(Some(own_state.clone())));
+        assert_eq!(other.open(&own_seal), Ok(None));
+    }
 
-    let state = sealer.open(input)?;
-    let valid = sealer.seal(state);
-    assert!(input.contains(valid.strip_suffix(state).expect("a seal ends with its state")));
-    Some(state.to_owned())
+    let state = sealer.open(input).ok()??;
+    assert_eq!(other.open(input), Ok(None));
+    Some(state)
+}
+
+fn handler() -> Handler {
+    let (url, secret) = (Some("http://a/".into()), Some(format!("whsec_{}", "a".repeat(32))));
+    Handler::new(&RawHandler { url, secret, ..RawHandler::default() }).expect("a valid handler")
 }

@@ -2,7 +2,8 @@
 //! one live element of a page. The node keeps its state and its last HTML, and the backend keeps
 //! nothing.
 //!
-//! - `claim` reads a part from its token, and `seal` protects the state that a page keeps.
+//! - `claim` reads a part from its token, and `seal` protects the state that a page keeps. Both
+//!   use `cipher`.
 //! - `event` reads what pages send, and `frames` writes what they receive, with a `delta`.
 //! - `call` and `answer` are the JSON that nodes and backends exchange.
 //! - `piece` checks the streamed output and the rows that backends publish.
@@ -17,6 +18,7 @@
 
 mod answer;
 mod call;
+mod cipher;
 mod claim;
 mod delta;
 mod error;
@@ -41,6 +43,7 @@ use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_broker::{AuthContext, Broker};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_handlers::Handlers;
+use waxwing_membership::MembershipHandle;
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 use waxwing_webhook::{BackendDeps, Backends, HandlerReport, Transport};
 
@@ -65,6 +68,7 @@ pub struct LiveDeps {
     pub broker: Broker,
     /// Publishes the messages in answers.
     pub handlers: Handlers,
+    pub membership: MembershipHandle,
     pub limits: LimitsHandle,
     pub supervisor: Supervisor,
     pub clock: Clock,

@@ -36,6 +36,8 @@ pub(crate) use events::WaitingEvent;
 pub(crate) use replays::WaitingReplay;
 
 use super::answer::Rendered;
+use waxwing_rights::Handler;
+
 use super::call::Subject;
 use super::frames::{Html, HtmlId, Page};
 use super::schedule::{PartId, Pause, Schedule, ScheduleLimits, Step};
@@ -237,10 +239,9 @@ impl Site {
     fn join(&mut self, NewPart { id, join, end }: NewPart) {
         let Join { auth, claim, page, reference, since, seal, version } = join;
         let mut view = claim.into_view(&auth, id);
-        let sealed =
-            with_sealer(&auth, &view, |sealer| sealer.open(seal.as_deref()?).map(Arc::from));
-        view.state = sealed.flatten().unwrap_or(view.state);
-        if let Err(error) = self.subscribe(&auth, &view) {
+        if let Err(error) = restore_state(&auth, &mut view, seal.as_deref())
+            .and_then(|()| self.subscribe(&auth, &view))
+        {
             let _ = end.send(PartEnd { error, has_joined: false });
             return;
         }
@@ -266,7 +267,7 @@ impl Site {
         let (Some(part), Some(view)) = (self.parts.get_mut(&id), self.schedule.view(id)) else {
             return;
         };
-        let seal = with_sealer(&auth, view, |sealer| sealer.seal(&view.state));
+        let seal = seal(&self.shared, &auth, view);
         let response = part.page.event_response(Vec::new(), seal, &Rendered::default());
         part.auth = auth;
         self.send_reply(id, reference, &response);
@@ -389,15 +390,29 @@ fn schedule_limits(shared: &Shared) -> ScheduleLimits {
     ScheduleLimits { pause: limits.live_pause, renders: limits.live_renders }
 }
 
-/// `None` if the part has no handler any more.
-fn with_sealer<T>(
-    auth: &AuthContext,
-    view: &View,
-    work: impl FnOnce(Sealer<'_>) -> T,
-) -> Option<T> {
-    let handler = &auth.live_handler(&view.channel)?;
+/// The seal of the view's state. `None` if the part has no handler any more.
+fn seal(shared: &Shared, auth: &AuthContext, view: &View) -> Option<String> {
+    let handler = auth.live_handler(&view.channel)?;
+    let sealer = sealer(&handler, auth, view);
+    // The page may continue on any member.
+    let members = shared.deps.membership.members();
+    let all_decrypt = members.iter().all(|member| member.traits.decrypts_state);
+    Some(if all_decrypt { sealer.encrypt(&view.state) } else { sealer.sign(&view.state) })
+}
+
+/// Replaces the state of the token by that of a valid seal.
+fn restore_state(auth: &AuthContext, view: &mut View, seal: Option<&str>) -> Result<(), PartError> {
+    if let Some((seal, handler)) = seal.zip(auth.live_handler(&view.channel))
+        && let Some(state) = sealer(&handler, auth, view).open(seal)?
+    {
+        view.state = state.into();
+    }
+    Ok(())
+}
+
+fn sealer<'a>(handler: &'a Handler, auth: &'a AuthContext, view: &'a View) -> Sealer<'a> {
     let (namespace, user) = (auth.namespace().as_str(), auth.subject());
-    Some(work(Sealer { handler, namespace, user, name: &view.name, args: &view.args }))
+    Sealer { handler, namespace, user, name: &view.name, args: &view.args }
 }
 
 /// Lets other tasks run when this one has used its turn.

@@ -9,7 +9,7 @@ use std::{fmt, io};
 use waxwing_base::types::{ClusterName, Incarnation, NodeName};
 use waxwing_config::{Config, Secret};
 
-use super::member::Addresses;
+use super::member::{Addresses, MemberTraits};
 use super::record;
 use super::remembered::RememberedMembers;
 
@@ -47,6 +47,7 @@ pub struct MembershipConfig {
     pub advertised: Addresses,
     /// The program's version.
     pub version: String,
+    pub traits: MemberTraits,
     /// Limit for the members of the cluster, including this one and those that are down.
     pub members_max: usize,
     /// Limit in bytes for a gossip message on the network. Decompressed, it may be sixteen times as
@@ -62,6 +63,7 @@ impl MembershipConfig {
         advertised: Addresses,
         incarnations: Option<Arc<dyn IncarnationStore>>,
     ) -> Self {
+        let requires_keys = config.security.access.is_some() || config.security.control_keys;
         Self {
             name: config.node.name.clone(),
             zone: config.node.zone.clone(),
@@ -76,6 +78,7 @@ impl MembershipConfig {
             forget_after: config.cluster.forget_after,
             advertised,
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            traits: MemberTraits { requires_keys, decrypts_state: true },
             members_max: config.limits.members,
             message_max: config.limits.gossip_message,
             incarnations,

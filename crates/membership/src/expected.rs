@@ -54,6 +54,7 @@ mod tests {
                 control: None,
                 rules: None,
                 apps: None,
+                traits: Default::default(),
                 me: false,
                 since: Time::ZERO,
                 problem: None,

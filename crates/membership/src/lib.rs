@@ -57,8 +57,8 @@ use self::shared::{MembershipInner, Reply};
 use self::tombstones::Tombstone;
 pub use config::{IncarnationStore, MembershipConfig, MembershipError};
 pub use member::{
-    Addresses, ControlGroup, Load, Member, MemberNetwork, MemberState, Members, RaftMembership,
-    SharedMembers,
+    Addresses, ControlGroup, Load, Member, MemberNetwork, MemberState, MemberTraits, Members,
+    RaftMembership, SharedMembers,
 };
 pub use problems::Problem;
 pub use remembered::{RememberedMember, RememberedMembers};

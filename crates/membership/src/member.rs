@@ -22,6 +22,7 @@ pub struct Member {
     pub rules: Option<u64>,
     /// Digest of its application's file. `None` if it has none.
     pub apps: Option<u64>,
+    pub traits: MemberTraits,
     pub network: MemberNetwork,
     pub me: bool,
     /// When this node first saw this incarnation.
@@ -39,6 +40,15 @@ impl Member {
     pub fn may_be_durable(&self) -> bool {
         self.control.is_none_or(|control| control.durable)
     }
+}
+
+/// What a member announces once, at its start. A node of 0.7.0 announces none of these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct MemberTraits {
+    /// Its clients need an access key or a token.
+    pub requires_keys: bool,
+    /// It can read the encrypted state of a live page.
+    pub decrypts_state: bool,
 }
 
 /// Where a member is, and how well it is connected.
@@ -163,6 +173,11 @@ impl Members {
     pub fn digest(&self) -> u64 {
         let ready = self.iter().filter(|member| member.state == MemberState::Ready);
         ready.fold(1, |sum, member| sum.wrapping_mul(1_000_003).wrapping_add(member.incarnation.0))
+    }
+
+    /// A member whose clients need keys, even if it is down.
+    pub fn requiring_keys(&self) -> Option<&Member> {
+        self.iter().find(|member| member.traits.requires_keys)
     }
 
     pub fn get(&self, name: &NodeName) -> Option<&Member> {

@@ -108,6 +108,7 @@ mod tests {
                 control: None,
                 rules: None,
                 apps: None,
+                traits: Default::default(),
                 is_settled: false,
                 history_digest: None,
                 sentinel_names: String::new(),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use waxwing_base::types::NodeName;
 
-use super::member::{Addresses, ControlGroup, Load, MemberState, RaftMembership};
+use super::member::{Addresses, ControlGroup, Load, MemberState, MemberTraits, RaftMembership};
 
 pub(super) const KEY_MAX: usize = 64;
 pub(super) const VALUE_MAX: usize = 1_024;
@@ -27,6 +27,9 @@ const CONTROL: &str = "control";
 const CONTROL_FORMAT: &str = "control_format";
 const RULES: &str = "rules";
 const APPS: &str = "apps";
+const TRAITS: &str = "traits";
+const REQUIRES_KEYS: &str = "keys";
+const DECRYPTS_STATE: &str = "seal2";
 const SETTLED: &str = "settled";
 const ZONE: &str = "zone";
 const FAILED_PATHS: &str = "failed";
@@ -41,6 +44,7 @@ pub(super) struct NodeRecord {
     pub(super) control: Option<RaftMembership>,
     pub(super) rules: Option<u64>,
     pub(super) apps: Option<u64>,
+    pub(super) traits: MemberTraits,
     /// The member needs no fast gossip.
     pub(super) is_settled: bool,
     pub(super) zone: String,
@@ -84,7 +88,7 @@ impl NodeRecord {
         self != earlier && *self != Self { load: self.load, ..earlier.clone() }
     }
 
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 17] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 18] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -99,6 +103,7 @@ impl NodeRecord {
             (CONTROL_FORMAT, control_format.unwrap_or_default()),
             (RULES, self.rules.map(|rules| format!("{rules:016x}")).unwrap_or_default()),
             (APPS, self.apps.map(|apps| format!("{apps:016x}")).unwrap_or_default()),
+            (TRAITS, traits_text(self.traits)),
             (SETTLED, self.is_settled.to_string()),
             (ZONE, self.zone.clone()),
             (FAILED_PATHS, self.failed_paths.0.clone()),
@@ -125,6 +130,7 @@ impl NodeRecord {
             control: get(CONTROL).and_then(|text| control(text, get(CONTROL_FORMAT))),
             rules: get(RULES).and_then(|text| u64::from_str_radix(text, 16).ok()),
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
+            traits: traits(get(TRAITS).unwrap_or_default()),
             is_settled: get(SETTLED) == Some("true"),
             zone: text(ZONE),
             sentinel_names: text(SENTINEL_NAMES),
@@ -138,6 +144,15 @@ impl NodeRecord {
 fn state(text: &str) -> Option<MemberState> {
     use MemberState::{Draining, Joining, Leaving, Ready};
     [Joining, Ready, Draining, Leaving].into_iter().find(|state| state.as_str() == text)
+}
+
+fn traits_text(MemberTraits { requires_keys, decrypts_state }: MemberTraits) -> String {
+    format!("{} {}", sign(requires_keys, REQUIRES_KEYS), sign(decrypts_state, DECRYPTS_STATE))
+}
+
+fn traits(text: &str) -> MemberTraits {
+    let has = |name: &str| text.split(' ').any(|word| word == name);
+    MemberTraits { requires_keys: has(REQUIRES_KEYS), decrypts_state: has(DECRYPTS_STATE) }
 }
 
 fn load(text: &str) -> Option<Load> {
@@ -226,6 +241,7 @@ mod tests {
             }),
             rules: Some(0xa1),
             apps: Some(0xb2),
+            traits: MemberTraits { requires_keys: true, decrypts_state: true },
             is_settled: true,
             failed_paths: FailedPaths::of([]),
             zone: String::new(),
@@ -277,6 +293,8 @@ mod tests {
             ("control_format", "9", Some(of_format(9))),
             ("rules", "", Some(NodeRecord { rules: None, ..record() })),
             ("rules", "?", Some(NodeRecord { rules: None, ..record() })),
+            ("traits", "", Some(NodeRecord { traits: MemberTraits::default(), ..record() })),
+            ("traits", "seal3 seal2 keys", Some(record())),
             ("settled", "", Some(NodeRecord { is_settled: false, ..record() })),
             ("ver", "9.9.9", Some(NodeRecord { version: "9.9.9".to_owned(), ..record() })),
             ("colour", "red", Some(record())),

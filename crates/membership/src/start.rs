@@ -112,6 +112,7 @@ async fn prepare(
             control: None,
             rules: None,
             apps: None,
+            traits: config.traits,
             is_settled: false,
             history_digest: None,
             sentinel_names: String::new(),

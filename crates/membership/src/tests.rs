@@ -97,6 +97,7 @@ impl Setting {
                 ..Addresses::default()
             },
             version: long_version(self.name),
+            traits: Default::default(),
             members_max: 16,
             message_max: 64 << 10,
             incarnations: self.incarnations,

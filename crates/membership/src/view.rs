@@ -615,6 +615,7 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         control: record.control,
         rules: record.rules,
         apps: record.apps,
+        traits: record.traits,
         network: MemberNetwork {
             zone: record.zone.clone(),
             history_digest: record.history_digest,

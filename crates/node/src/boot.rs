@@ -199,6 +199,7 @@ pub(super) async fn start(
         transport: transport(),
         broker: broker.clone(),
         handlers: handlers.clone(),
+        membership: membership.clone(),
         limits: limits.clone(),
         supervisor: supervisor.clone(),
         clock,

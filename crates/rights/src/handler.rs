@@ -196,22 +196,12 @@ impl Handler {
         keys.map(move |key| hmac::sign(&key, signed.as_bytes()))
     }
 
-    /// One signature of these texts for each secret. Each purpose has keys of its own, so none of
-    /// these signatures is that of a call.
-    pub fn sign_for(
-        &self,
-        purpose: &str,
-        texts: &[&str],
-    ) -> impl Iterator<Item = impl AsRef<[u8]>> {
+    /// One derived key for each secret. Each purpose has keys of its own, so none of them signs a
+    /// call.
+    pub fn keys_for(&self, purpose: &str) -> impl Iterator<Item = hmac::Key> {
         self.keys.iter().map(move |key| {
             let key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), purpose.as_bytes());
-            let mut context =
-                hmac::Context::with_key(&hmac::Key::new(hmac::HMAC_SHA256, key.as_ref()));
-            for text in texts {
-                context.update(&(text.len() as u64).to_be_bytes());
-                context.update(text.as_bytes());
-            }
-            context.sign()
+            hmac::Key::new(hmac::HMAC_SHA256, key.as_ref())
         })
     }
 }

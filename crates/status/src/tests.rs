@@ -44,6 +44,7 @@ fn member(called: &str, state: MemberState) -> Member {
         control: None,
         rules: None,
         apps: None,
+        traits: Default::default(),
         me: called == "a",
         since: Time::from_millis(40_000),
         problem: None,

@@ -178,6 +178,7 @@ pub(super) fn member(name: &NodeName, incarnation: u64, address: SocketAddr, me:
         control: None,
         rules: None,
         apps: None,
+        traits: Default::default(),
         me,
         since: Time::ZERO,
         problem: None,

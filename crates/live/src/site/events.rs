@@ -20,7 +20,7 @@ use waxwing_webhook::Call;
 
 use super::pieces::RowNumber;
 use super::turns::Turn;
-use super::{Done, Site, with_sealer};
+use super::{Done, Site, seal};
 use crate::answer::Rendered;
 use crate::call::Caller;
 use crate::claim::check_not_removed;
@@ -121,7 +121,7 @@ impl Site {
         let mut view = answer.topics.as_ref().map_or_else(|| old.clone(), |it| old.with_topics(it));
         view.state = answer.state.take().map_or(view.state, Arc::from);
         check_not_removed(auth, &view)?;
-        let seal = || with_sealer(auth, &view, |it| it.seal(&view.state)).ok_or(PartError::Off);
+        let seal = || seal(&self.shared, auth, &view).ok_or(PartError::Off);
         let seal = (view.state != old.state).then(seal).transpose()?;
         self.subscribe(auth, &view)?;
         let html = answer.html.take().map(|text| self.html(text, answer.title.take()));

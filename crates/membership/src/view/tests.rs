@@ -30,6 +30,7 @@ fn record(state: MemberState) -> NodeRecord {
         control: None,
         rules: None,
         apps: None,
+        traits: Default::default(),
         is_settled: false,
         history_digest: None,
         sentinel_names: String::new(),

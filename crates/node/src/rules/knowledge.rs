@@ -192,6 +192,7 @@ mod tests {
             }),
             rules: (kind == 'r').then_some(7),
             apps: None,
+            traits: Default::default(),
             me: false,
             since: Time::ZERO,
             problem: None,
