@@ -104,7 +104,8 @@ def test_page_without_key_continues_with_its_seal(ann: HttpRequest) -> None:
     assert reasons({"user": old["sub"], "info": None}) == [None]
     # A seal and the next token fit a part if these claims are equal.
     new = claims_of(render_live(ann, "Counter"))
-    assert all(old[it] == new[it] for it in ("sub", "subscribe", "live"))
+    assert all(old[it] == new[it] for it in ("sub", "subscribe"))
+    assert all(old["live"][it] == new["live"][it] for it in ("name", "args"))
 
 
 def test_own_subject_is_not_checked(ann: HttpRequest) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
+from conftest import REPOSITORY
 from django.contrib.auth import get_user_model
 from django.core.exceptions import BadRequest, ImproperlyConfigured, PermissionDenied
 from django.db import connection
@@ -23,8 +24,10 @@ from django.utils import timezone, translation
 from django_project.settings import HANDLER_SECRET
 from test_handlers import JOIN, sign
 
-from waxwing_client.django import Live, Refused, event, publish
+from waxwing_client.django import Live, Refused, event, publish, use
+from waxwing_client.django._first_state import decrypt_state, encrypt_state
 from waxwing_client.django.testing import LivePage
+from waxwing_client.http import Http
 from waxwing_client.testing import Fake
 
 pytestmark = pytest.mark.usefixtures("waxwing_fake")
@@ -69,16 +72,49 @@ def test_tag_writes_first_html_and_token() -> None:
     assert show('{% live "shop-orders" a=2 b=2 shop=shop %}').split('"')[1] != id
     assert (claims["sub"], claims["namespace"], claims["info"]) == ("ann", "t-1", {"name": "Ann"})
     assert (claims["subscribe"], claims["exp"] - claims["iat"]) == ([f"lv:{id}"], 3600)
+    assert claims["live"].pop("state").startswith("2.")
+    assert LivePage.of(HttpResponse(html)).state == {"kind": "new", "tags": [], "day": "2030-01-31"}
     assert claims["live"] == {
         "name": "shop-orders",
         "args": {"a": 2, "b": 1, "shop": str(SHOP)},
-        "state": {"kind": "new", "tags": [], "day": "2030-01-31"},
         "topics": [f"shop:{SHOP}", "kind:new"],
         "track": f"shop:{SHOP}",
         "shared": True,
     }
     assert html.endswith(f" data-phx-main>{LivePage.of(HttpResponse(html)).html}</div>")
     assert "data-phx-main" not in show('{% live "Counter" %}')
+
+
+class Stateless(Live):
+    def render(self) -> str:
+        return ""
+
+
+def test_first_state_is_encrypted_as_in_vector() -> None:
+    vector = json.loads((REPOSITORY / "testdata/live-state.json").read_bytes())
+    state, salt = json.loads(vector["state"]), bytes.fromhex(vector["salt"])
+    with override_settings(WAXWING={"HANDLER_SECRET": vector["secret"]}):
+        assert encrypt_state(state, salt) == vector["encrypted"]
+        assert decrypt_state(vector["encrypted"]) == state
+
+
+def test_each_first_state_has_a_new_salt() -> None:
+    first, second = (claims_of(show('{% live "Counter" %}'))["live"]["state"] for _ in range(2))
+    assert first != second
+    assert claims_of(show('{% live "Stateless" %}'))["live"]["state"] == {}
+
+
+def test_first_state_names_what_it_lacks(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("WAXWING_APP", raising=False)
+    with override_settings(WAXWING={}):
+        assert LivePage("Counter", count=3).state == {"count": 3}
+        assert LivePage.of(HttpResponse(show('{% live "Counter" %}'))).state == {"count": 0}
+        with use(Http(secret="s" * 32, issuer="app")):
+            with pytest.raises(ImproperlyConfigured, match=r"WAXWING_APP.*HANDLER_SECRET"):
+                show('{% live "Counter" %}')
+    monkeypatch.setitem(sys.modules, "cryptography.hazmat.primitives.ciphers.aead", None)
+    with pytest.raises(ImproperlyConfigured, match="pip install cryptography"):
+        show('{% live "Counter" %}')
 
 
 def test_script_tag_names_the_nodes() -> None:

@@ -338,7 +338,7 @@ def _secret_of_app() -> str:
     raise SettingError(VARIABLE, f"it is not set, and has the secret of the handler; {COPY}")
 
 
-def _verify(secret: str, headers: Mapping[str, str], body: bytes) -> None:
+def _key_of(secret: str) -> bytes:
     try:
         key = base64.b64decode(secret.strip().removeprefix("whsec_"), validate=True)
     except binascii.Error:
@@ -346,6 +346,11 @@ def _verify(secret: str, headers: Mapping[str, str], body: bytes) -> None:
     if not key:
         hint = 'it begins with "whsec_", and base64 follows'
         raise ValueError(f"the secret of the handler is not valid: {hint}")
+    return key
+
+
+def _verify(secret: str, headers: Mapping[str, str], body: bytes) -> None:
+    key = _key_of(secret)
     sent = headers.get("webhook-timestamp", "")
     signed = utf8(f"{headers.get('webhook-id', '')}.{sent}.") + body
     expected = b"v1," + base64.b64encode(hmac.digest(key, signed, "sha256"))

@@ -4,7 +4,7 @@ import { findApp, SET_APP, toBase64Url, type App, type AppOptions } from '../app
 import { callNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
-import { refuse, type Decide } from '../http/calls.js';
+import { readSecret, refuse, type Decide } from '../http/calls.js';
 import { bodyOf, chunksOf, expressHandler, handler } from '../http/handler.js';
 import { Routes } from '../http/routes.js';
 import { token, TokenTooLongError } from '../http/token.js';
@@ -16,6 +16,7 @@ import type { StateCall } from '../state.js';
 import type { Stateful } from '../stateful/stateful.js';
 import { accepted, answerCall, checkState, checkTopic, completeState } from './answers.js';
 import { copy, CSRF_PLACEHOLDER, isObject, type Definition, type Values } from './answers.js';
+import { encryptState } from './first-state.js';
 import { html, rawHtml, type Html } from './html.js';
 import { guardForms } from './markup.js';
 import type { LiveCall, LiveDefinition, LiveOptions, LiveUser } from './model.js';
@@ -76,7 +77,8 @@ export function live<State extends object, Args extends object = Record<string, 
     const { track, shared, url, uploads, element = 'div' } = definition;
     const tracked = typeof track === 'function' ? track(copy(call.args)) : track;
     const topic = track === undefined ? undefined : checkTopic(name, tracked);
-    const claim = { name, args: call.args, state: call.state, topics: answer.topics, track: topic };
+    const state = await encryptState(readSecret(app.handlerSecret), call.state);
+    const claim = { name, args: call.args, state, topics: answer.topics, track: topic };
     const signed = sign(app, id, call, copy({ ...claim, shared }), options.expires);
     const content = guardForms(answer.html ?? '');
     const { csrfToken } = options;

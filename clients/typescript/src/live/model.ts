@@ -20,7 +20,7 @@ export interface LivePerson {
 export interface LiveContext<State, Args> {
   /** The values that the view has fixed. Users can read them. */
   args: Args;
-  /** Users can read it, and can return to an earlier one. Only events and `url` change it. */
+  /** Users can't read it, but can return to an earlier one. Only events and `url` change it. */
   state: State;
   /** The tenant. The first HTML has it only if the view names it. */
   namespace?: string;

@@ -1,5 +1,6 @@
 // Bundles the package as the platforms for edge functions do, and runs it without Node.js's globals.
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { createHmac, generateKeyPairSync } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { runInNewContext } from 'node:vm';
@@ -7,9 +8,9 @@ import { build } from 'esbuild';
 import * as forNode from 'waxwing-client';
 import { startCluster, VECTORS } from '../nodes.mjs';
 
-const WEB = 'AbortController Response TextDecoder TextEncoder URL URLSearchParams atob btoa clearTimeout fetch setTimeout';
+const WEB = 'AbortController Response TextDecoder TextEncoder URL URLSearchParams atob btoa clearTimeout crypto fetch setTimeout';
 
-async function load(condition) {
+async function load(condition, platform = {}) {
   const { outputFiles } = await build({
     stdin: { contents: "export * from 'waxwing-client';", resolveDir: '.' },
     bundle: true,
@@ -20,7 +21,7 @@ async function load(condition) {
     globalName: 'waxwing',
   });
   const globals = Object.fromEntries(WEB.split(' ').map((name) => [name, globalThis[name]]));
-  return runInNewContext(`${outputFiles[0].text}; waxwing`, globals);
+  return runInNewContext(`${outputFiles[0].text}; waxwing`, { ...globals, ...platform });
 }
 
 let cluster, edge;
@@ -91,4 +92,36 @@ test('edge function answers signed calls only', async () => {
   for (const wrong of ['', valid.slice(0, -1), `${valid}A`, [...valid].reverse().join('')]) {
     assert.equal((await send(wrong)).status, 401);
   }
+});
+
+/** Returns a function that publishes, and resolves to the namespace of its request. */
+function publisherOf({ http }) {
+  const fetch = async (_, { headers }) => Response.json({ id: headers['waxwing-namespace'] ?? 'none' });
+  return async (options) => (await http({ fetch }).publish('t', '', options)).id;
+}
+
+async function inCall({ Routes }, namespace, run) {
+  const routes = new Routes().join('*', async () => ({ response: await run() }));
+  return (await routes.decide({ type: 'join', topic: 'room', namespace })).response;
+}
+
+test("edge function follows the tenant with the platform's storage", async () => {
+  for (const platform of [{ AsyncLocalStorage }, { process: { getBuiltinModule: process.getBuiltinModule } }]) {
+    const waxwing = await load('workerd', platform);
+    const publish = publisherOf(waxwing);
+    assert.deepEqual(await Promise.all([inCall(waxwing, 'acme', publish), publish()]), ['acme', 'none']);
+  }
+});
+
+test('edge function without a storage refuses to guess', async () => {
+  const publish = publisherOf(edge);
+  await assert.rejects(inCall(edge, 'acme', publish), /pass namespace.*nodejs_compat/);
+  assert.equal(await inCall(edge, 'acme', () => publish({ namespace: 'acme' })), 'acme');
+  assert.deepEqual([await inCall(edge, 'default', publish), await publish()], ['none', 'none']);
+});
+
+test("edge function encrypts a part's first state", async () => {
+  const part = edge.live('part', { state: { code: 4711 }, render: () => '' });
+  const [, claims] = /data-phx-session="[\w-]+\.([\w-]+)/.exec(await part('ann', {}, { app: VECTORS.value }));
+  assert.match(JSON.parse(Buffer.from(claims, 'base64url')).live.state, /^2\.[\w-]{60}$/);
 });

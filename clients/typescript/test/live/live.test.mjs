@@ -1,12 +1,14 @@
 // Tests live parts without nodes: the HTML, the token, and the answers to signed calls.
 import assert from 'node:assert/strict';
-import { createHmac } from 'node:crypto';
+import { createDecipheriv, createHmac } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import express from 'express';
 import ts from 'typescript';
 import { html, live, liveHandler, liveScript, rawHtml, refuse, Routes } from 'waxwing-client';
+import { encryptState } from '../../dist/esm/live/first-state.js';
 import { VECTORS } from '../nodes.mjs';
 import { answerOf, serve, signed } from './calls.mjs';
 
@@ -34,6 +36,35 @@ function read(part) {
   const claims = JSON.parse(Buffer.from(token.split('.')[1], 'base64url'));
   return { id, token, claims, isMain: Boolean(main), content };
 }
+
+function decrypt(text, secret = VECTORS.means.handler_secret) {
+  assert.match(text, /^2\.[\w-]+$/);
+  const bytes = Buffer.from(text.slice(2), 'base64url');
+  const mac = (key, data) => createHmac('sha256', key).update(data).digest();
+  const key = mac(mac(Buffer.from(secret.replace('whsec_', ''), 'base64'), 'live state'), bytes.subarray(0, 16));
+  const cipher = createDecipheriv('aes-256-gcm', key, Buffer.alloc(12)).setAuthTag(bytes.subarray(-16));
+  return Buffer.concat([cipher.update(bytes.subarray(16, -16)), cipher.final()]).toString();
+}
+
+test('first state is encrypted as in the vector', async () => {
+  const vector = JSON.parse(readFileSync(new URL('../../../../testdata/live-state.json', import.meta.url)));
+  const key = Buffer.from(vector.secret.replace('whsec_', ''), 'base64');
+  assert.equal(await encryptState(key, JSON.parse(vector.state), Buffer.from(vector.salt, 'hex')), vector.encrypted);
+  assert.equal(decrypt(vector.encrypted, vector.secret), vector.state);
+});
+
+test('first state has the text of answers, and a new salt', async () => {
+  const note = 'Zoë \ud83d';
+  const stateOf = async () => read(await counter('ann', {}, { state: { note, count: 1 } })).claims.live.state;
+  const { state } = await ask({ ...ADD, event: 'note', payload: { note } });
+  assert.equal(decrypt(await stateOf()), JSON.stringify({ ...state, note: state.note.note }));
+  assert.notEqual(await stateOf(), await stateOf());
+  assert.deepEqual(read(await live('empty', { render: () => '' })()).claims.live.state, {});
+});
+
+test('first state of 4,000 bytes fits into the token', async () => {
+  assert.ok(await counter('ann', { team: 7 }, { namespace: 'tenant-7', state: { note: 'a'.repeat(4000) } }));
+});
 
 test('html escapes values and keeps markup', () => {
   const other = createRequire(import.meta.url)('waxwing-client');
@@ -110,6 +141,7 @@ test('first HTML has a token for its part', async () => {
   const options = { namespace: 't-7', info: { name: 'Ann' }, state: { sort: 'age' } };
   const first = read(await list(3, { team: 7 }, { ...options, query: { page: '2' } }));
   const { iat, exp, ...claims } = first.claims;
+  claims.live.state = JSON.parse(decrypt(claims.live.state));
   assert.deepEqual([first.content, first.isMain, exp - iat], ['<p>2</p>', true, 3600]);
   assert.deepEqual(claims, {
     iss: VECTORS.means.app,

@@ -62,8 +62,8 @@ def client() -> Http:
 
     The optional setting `WAXWING` holds its arguments in capitals: `NODES`, `KEY`, `KEY_FILE`,
     `CA`, `CERT`, `CERT_KEY`, `NAMESPACE`, `TIMEOUT`, `SECRET`, `ISSUER` and `KID`. `HANDLER_SECRET`
-    is for `handler`, and `USER` for `page_token` and live parts. A key of your own needs the right
-    `serve` to read topics with a handler.
+    is for `handler` and live parts, and `USER` for `page_token` and live parts. A key of your own
+    needs the right `serve` to read topics with a handler.
     """
     if _current.replacement is not None:
         return _current.replacement

@@ -19,6 +19,7 @@ from ..tokens import TokenTooLongError
 from ._accounts import user_of, with_key
 from ._calls import create, dump_state, read_args, run, state_of
 from ._context import CSRF_PLACEHOLDER, warn_once
+from ._first_state import encrypt_state
 from ._locale import current_locale, locale_name
 from .client import client
 from .part import Live, Refused, find
@@ -66,7 +67,8 @@ def render_live(
     if "redirect" in first:
         return format_html('<meta http-equiv="refresh" content="0; url={}">', first["redirect"])
     call["state"] = first.get("state", call["state"])
-    claim = {it: call[it] for it in ("name", "args", "state")} | {"topics": first["topics"]}
+    claim = {"name": name, "args": call["args"], "state": encrypt_state(call["state"])}
+    claim["topics"] = first["topics"]
     if cls.track is not None:
         claim["track"] = create(cls, call)._format(cls.track)
     if cls.shared:

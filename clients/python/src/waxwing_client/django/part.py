@@ -46,8 +46,8 @@ class Live:
 
     Annotated names with a default are the state. The other arguments of `{% live %}` are the args,
     which never change; annotate one without a default to keep its type, as in `order: UUID`. Users
-    can read both. Each event and each render has a new object, so an event can set only the state,
-    and temporary attributes that begin with `_`.
+    can read the args, but not the state. Each event and each render has a new object, so an event
+    can set only the state, and temporary attributes that begin with `_`.
     """
 
     #: The template. Its context has the args, the state, the part as `page`, `csrf_token` and

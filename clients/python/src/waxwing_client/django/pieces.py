@@ -8,7 +8,6 @@ from __future__ import annotations
 import hmac
 import re
 import time
-from base64 import b64decode
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -26,7 +25,7 @@ from .._json import dumps, is_lazy_text, loads, utf8
 from .._sql import encode_json
 from .._tenant import in_tenant, tenant_of
 from ..errors import SettingError, WaxwingError
-from ..handlers import _secret_of_app
+from ..handlers import _key_of, _secret_of_app
 from ..jobs import define
 from ._context import warn_once
 from ._locale import PAYLOAD_KEY, current_locale, in_locale, locale_name
@@ -319,8 +318,7 @@ def _start_thread(work: Callable[[], None], kind: str) -> None:
 
 
 def _key() -> bytes:
-    secret = setting().get("HANDLER_SECRET") or _secret_of_app()
-    return b64decode(secret.strip().removeprefix("whsec_"))
+    return _key_of(setting().get("HANDLER_SECRET") or _secret_of_app())
 
 
 def _sign(key: bytes, topic: str, piece: dict[str, Any]) -> dict[str, str]:

@@ -18,6 +18,7 @@ from .._json import dumps, loads
 from ..testing.fake import Fake
 from ._accounts import OUTDATED, find_outdated
 from ._calls import answer
+from ._first_state import decrypt_state
 from .client import _current, use
 from .page import render_live
 from .part import Live, Refused
@@ -85,6 +86,8 @@ class LivePage:
         if claims is None:
             raise AssertionError(f"the page has no live part {name}: {html:.200}")
         self._claim = claims["live"]
+        with use(fake):
+            state = decrypt_state(self._claim["state"])
         roots = _Elements(html, "data-waxwing-uploads").found
         root = next((it for it in roots if f"lv:{it['id']}" in claims["subscribe"]), None)
         self._ticket = root and loads(root["data-waxwing-uploads"])["ticket"]
@@ -94,7 +97,7 @@ class LivePage:
         #: The tenant.
         self.namespace: str = claims.get("namespace", "default")
         #: The state, as JSON.
-        self.state: dict[str, Any] = self._claim["state"]
+        self.state: dict[str, Any] = state
         #: Who is online. Set it, and call `render`: `[{"key": "ann"}]`.
         self.people: list[dict[str, Any]] = []
         #: The last HTML.
