@@ -78,7 +78,8 @@ pub(super) fn draw(report: &StatusReport) -> String {
         let _ = write!(out, "\n{}\n", table.render());
     }
     if report.problems.is_empty() {
-        out += "\nno problems\n";
+        let only = if report.namespace.is_empty() { "" } else { " of nodes or of this namespace" };
+        let _ = write!(out, "\nno problems{only}\n");
     } else {
         let mut table = Table::new(&["FOR", "SEVERITY", "PROBLEM", "WHAT TO DO"]);
         for problem in &report.problems {
@@ -127,6 +128,10 @@ fn head(out: &mut String, report: &StatusReport) -> std::fmt::Result {
         counted(cluster.members as u64, "live member"),
         cluster.ready
     )?;
+    if !report.namespace.is_empty() {
+        let namespace = escape(&report.namespace);
+        writeln!(out, "view      namespace {namespace}; the counts below include all namespaces")?;
+    }
     write_sessions(out, sessions)?;
     writeln!(
         out,

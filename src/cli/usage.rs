@@ -12,7 +12,9 @@ use super::output::{Mark, Table, age, bytes, escape_line, json, line, print_noti
 
 /// Fails after the output if a node is missing, so that scripts notice incomplete totals.
 pub(super) async fn run(globals: &Globals) -> anyhow::Result<()> {
-    let report = Admin::connect(globals).await?.usage(globals.namespace.as_ref()).await?;
+    // Only the request names the tenant, because an observer of `default` has no key for it.
+    let observer = Globals { namespace: None, ..globals.clone() };
+    let report = Admin::connect(&observer).await?.usage(globals.namespace.as_ref()).await?;
     if globals.wants_json() {
         json(&report)?;
     } else {

@@ -5,9 +5,9 @@ mod calls;
 use std::sync::Arc;
 
 use tonic::{Code, Request, Status};
-use waxwing_broker::{BrokerError, View};
+use waxwing_broker::BrokerError;
+use waxwing_grpc::GrpcDeps;
 use waxwing_grpc::convert::{self, status};
-use waxwing_grpc::{GrpcDeps, RequestContext};
 use waxwing_proto::v1::admin_server::Admin;
 use waxwing_proto::v1::{
     DescribeSessionRequest, DescribeTopicRequest, DrainEvent, DrainRequest, JoinRequest,
@@ -28,14 +28,6 @@ pub(super) struct AdminService {
 impl AdminService {
     fn only_me(&self, node: &str) -> Result<(), Status> {
         convert::only_me(node, self.deps.broker.node(), &self.deps.membership.members())
-    }
-
-    /// What the caller may see, limited to the namespace that the request names.
-    fn view<T>(request: &Request<T>, named: &str) -> Result<View, Status> {
-        let context = RequestContext::of(request)?;
-        let named = context.named(named)?;
-        let view = context.auth().view().and_then(|view| view.within(named));
-        view.map_err(|error| convert::status_of(&error))
     }
 
     /// Sessions are searched on this node only, so the error names the node.

@@ -5,7 +5,7 @@
 //! client's namespace.
 //!
 //! Invariant: if the node requires keys, the key decides the namespace. The client chooses only
-//! among the namespaces of its app.
+//! among the namespaces of its app, or among all with an admin key.
 
 pub(crate) mod admissions;
 pub(crate) mod context;
@@ -304,13 +304,6 @@ impl Authenticator {
             }
         };
         namespace.inspect(waxwing_scheduler::move_to).is_some()
-    }
-
-    /// Whether a request with this credential may choose this namespace.
-    pub fn lets_choose(&self, credential: Option<&[u8]>, namespace: &Namespace) -> bool {
-        self.keys().is_none_or(|access| {
-            credential.is_some_and(|credential| access.read().lets_choose(credential, namespace))
-        })
     }
 
     /// Whether the rules of this namespace are in the application's file.

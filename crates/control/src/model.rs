@@ -8,6 +8,7 @@
 //! `deadlines` and `reports` only read the state: the leader finds expired leases, and members
 //! report their sessions.
 
+mod audit;
 pub mod bounds;
 pub mod command;
 pub mod deadlines;

@@ -1,15 +1,14 @@
-//! Who calls a gRPC method, and the rights that the method needs.
+//! Who calls a gRPC method of operators, and which namespaces the caller may see.
 
 use http::HeaderMap;
 use tonic::{Request, Status};
 use waxwing_base::types::Namespace;
-use waxwing_broker::{AuthContext, Authenticator};
+use waxwing_broker::{AuthContext, Authenticator, BrokerError, View};
 use waxwing_front::headers::same_namespace;
 
 use super::convert;
 
-/// The caller of a request, and the namespace that the request is about. Operators may name any
-/// namespace.
+/// The caller of a request, and the namespace that its metadata names.
 #[derive(Debug, Clone)]
 pub struct RequestContext {
     auth: AuthContext,
@@ -21,12 +20,30 @@ impl RequestContext {
         authenticator: &Authenticator,
         headers: &HeaderMap,
     ) -> Result<Self, Status> {
-        let requested = convert::namespace(headers)?;
-        let auth = convert::authenticate_any_namespace(authenticator, headers, requested.clone())?;
-        Ok(Self { auth, named: requested })
+        let named = convert::namespace(headers)?;
+        let auth = convert::authenticate_operator(authenticator, headers, named.clone())?;
+        Ok(Self { auth, named })
     }
 
-    /// Returns the context if the caller may observe nodes.
+    /// What the caller may observe, limited to the namespace that the metadata or this field of
+    /// the request names.
+    pub fn view<T>(request: &Request<T>, field: &str) -> Result<View, Status> {
+        let context = Self::of(request)?;
+        context.limit(context.auth.view(), field)
+    }
+
+    /// Like `view`, for usage.
+    pub fn view_of_totals<T>(request: &Request<T>, field: &str) -> Result<View, Status> {
+        let context = Self::of(request)?;
+        context.limit(context.auth.view_of_totals(), field)
+    }
+
+    fn limit(&self, view: Result<View, BrokerError>, field: &str) -> Result<View, Status> {
+        let view = view.map_err(|error| convert::status_of(&error))?;
+        view.within(self.named(field)?).map_err(|error| convert::status_of(&error))
+    }
+
+    /// Returns the context if the caller may observe. Its own namespace is always in its view.
     pub fn require_observe<T>(request: &Request<T>) -> Result<&Self, Status> {
         let context = Self::of(request)?;
         context.auth.may_observe().map_err(|error| convert::status_of(&error))?;
@@ -44,8 +61,9 @@ impl RequestContext {
         &self.auth
     }
 
+    /// The namespace that the metadata names, or else the default of the caller's key.
     pub fn namespace(&self) -> &Namespace {
-        self.named.as_ref().unwrap_or_else(|| self.auth.namespace())
+        self.auth.namespace()
     }
 
     /// The namespace that the metadata or this field of the request names. Fails if they differ.

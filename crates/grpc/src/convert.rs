@@ -86,18 +86,16 @@ pub fn authenticate(
         .map_err(|error| status_of(&error))
 }
 
-/// Like `authenticate`, but a caller with a key may name any namespace. The service must check
-/// whether the key allows it.
-pub fn authenticate_any_namespace(
+/// Like `authenticate`, for the services of operators.
+pub(super) fn authenticate_operator(
     authenticator: &Authenticator,
     headers: &HeaderMap,
     requested: Option<Namespace>,
 ) -> Result<AuthContext, Status> {
     let credential = headers.get(http::header::AUTHORIZATION);
     let credential = credential.and_then(|credential| bearer(credential.as_bytes()));
-    let named = requested.filter(|namespace| authenticator.lets_choose(credential, namespace));
     authenticator
-        .authenticate_operator(super::FRONT, credential, named)
+        .authenticate_operator(super::FRONT, credential, requested)
         .map_err(|error| status_of(&error))
 }
 

@@ -121,7 +121,8 @@ pub(super) async fn usage(
     named: Named,
     uri: Uri,
 ) -> Result<Response, ApiError> {
-    let view = cluster_view(&auth, named, &uri)?;
+    let ClusterQuery { namespace } = query(&uri, "?namespace=")?;
+    let view = auth.view_of_totals()?.within(named.or_field(&namespace)?)?;
     Ok(json_response(serde_json::to_vec(&context.status.usage(&view).await)))
 }
 

@@ -6,7 +6,6 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use waxwing_base::types::Namespace;
 use waxwing_broker::{AuthContext, bearer};
 use waxwing_front::request::accepts_html;
 use waxwing_runtime::log;
@@ -14,6 +13,7 @@ use waxwing_runtime::log;
 use super::context::HttpContext;
 use super::error::ApiError;
 use super::history::history_path;
+use super::operator::Named;
 use super::page;
 use super::state::state_path;
 
@@ -79,22 +79,19 @@ pub(super) async fn openapi() -> Response {
 pub(super) async fn status(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
-) -> Response {
-    if let Err(error) = auth.may_observe() {
-        return ApiError::from(error).into_response();
-    }
-    let report = context.status.report();
+    Named(named): Named,
+) -> Result<Response, ApiError> {
+    let report = context.status.report_for(&auth.view()?.within(named)?);
     match serde_json::to_vec_pretty(&report) {
         Ok(mut json) => {
             json.push(b'\n');
-            ([(header::CONTENT_TYPE, "application/json")], json).into_response()
+            Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
         }
         Err(error) => {
             log::error!(%error, "can't encode the status as JSON");
             let message = "the node can't encode its status";
             let hint = "check the node's log";
-            ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", message, hint)
-                .into_response()
+            Err(ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", message, hint))
         }
     }
 }
@@ -102,26 +99,12 @@ pub(super) async fn status(
 pub(super) async fn metrics(
     State(context): State<Arc<HttpContext>>,
     Extension(auth): Extension<AuthContext>,
+    Named(named): Named,
 ) -> Result<Response, ApiError> {
-    let view = auth.view()?;
+    let view = auth.view_of_totals()?.within(named)?;
     let kind = "text/plain; version=0.0.4; charset=utf-8";
-    let mut metrics = context.status.render_metrics(&context.exporter);
-    // A key that is created without a namespace, as for Prometheus, has the default one.
-    if let Some(tenant) = view.namespace().filter(|it| **it != Namespace::default()) {
-        metrics = of_tenant(&metrics, tenant);
-    }
+    let metrics = context.status.render_metrics(&context.exporter, &view);
     Ok(([(header::CONTENT_TYPE, kind)], metrics).into_response())
-}
-
-/// Leaves out the series of other tenants, and those of queues, which add up all tenants.
-fn of_tenant(metrics: &str, tenant: &Namespace) -> String {
-    let own = format!("tenant=\"{tenant}\"");
-    let is_foreign =
-        |label: &str| label.starts_with("queue=") || label.starts_with("tenant=") && label != own;
-    metrics
-        .split_inclusive('\n')
-        .filter(|line| !line.split(['{', ',', '}']).any(is_foreign))
-        .collect()
 }
 
 pub(super) async fn healthz() -> &'static str {
@@ -167,23 +150,4 @@ pub(super) async fn method_not_allowed(uri: Uri) -> ApiError {
         (None, None) => return not_found().await,
     };
     ApiError::method_not_allowed(Some(allow))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tenant_sees_no_foreign_series() {
-        let tenant = Namespace::parse("acme").unwrap();
-        for (line, is_kept) in [
-            ("m 1\n", true),
-            ("m{direction=\"published\",tenant=\"acme\"} 1\n", true),
-            ("m{direction=\"published\",tenant=\"acme-2\"} 1\n", false),
-            ("m{tenant=\"(other)\"} 1\n", false),
-            ("m{queue=\"mail\",state=\"ready\"} 1\n", false),
-        ] {
-            assert_eq!(of_tenant(line, &tenant), if is_kept { line } else { "" });
-        }
-    }
 }

@@ -1,14 +1,13 @@
 //! The paths that backends have on the public port of a platform.
 //!
-//! Invariant: of the operators' paths, only `/status` and `/status/usage` exist, and they require
-//! the admin key.
+//! Invariant: of the operators' paths, only `/status` and `/status/usage` exist, and `/status`
+//! requires the admin key.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Extension;
 use axum::extract::{Request, State};
-use axum::http::Uri;
 use axum::response::Response;
 use waxwing_broker::AuthContext;
 
@@ -27,7 +26,7 @@ impl PublicRoutes {
         let context = Arc::new(HttpContext::new(deps, FRONT));
         let routes = backend_routes(&context)
             .route("/status", axum::routing::get(status))
-            .route("/status/usage", axum::routing::get(usage))
+            .route("/status/usage", axum::routing::get(operator::usage))
             .fallback(pages::not_found)
             .method_not_allowed_fallback(pages::method_not_allowed)
             .with_state(context.clone());
@@ -40,20 +39,11 @@ impl PublicRoutes {
     }
 }
 
-async fn usage(
-    context: State<Arc<HttpContext>>,
-    auth: Extension<AuthContext>,
-    named: Named,
-    uri: Uri,
-) -> Result<Response, ApiError> {
-    auth.may_admin()?;
-    operator::usage(context, auth, named, uri).await
-}
-
 async fn status(
     context: State<Arc<HttpContext>>,
     auth: Extension<AuthContext>,
+    named: Named,
 ) -> Result<Response, ApiError> {
     auth.may_admin()?;
-    Ok(pages::status(context, auth).await)
+    pages::status(context, auth, named).await
 }

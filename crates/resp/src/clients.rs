@@ -7,16 +7,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use waxwing_base::types::{CompactAddress, SessionId, Time};
+use waxwing_base::types::{CompactAddress, Namespace, SessionId, Time};
+use waxwing_broker::View;
 use waxwing_pubsub::Resp;
 
 use super::session::{ClientAttributes, ClientFilter};
 
-/// All clients that have a session, by id.
+/// All clients that have a session, by id, with their namespaces.
 #[derive(Debug, Default)]
 pub(super) struct Clients {
     next: AtomicU64,
-    by_id: Mutex<BTreeMap<u64, Arc<ClientEntry>>>,
+    by_id: Mutex<BTreeMap<u64, (Namespace, Arc<ClientEntry>)>>,
 }
 
 /// A client as other clients see it.
@@ -68,17 +69,18 @@ impl Clients {
         self.next.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    pub(super) fn add(&self, entry: Arc<ClientEntry>) {
-        self.by_id.lock().insert(entry.id, entry);
+    pub(super) fn add(&self, namespace: Namespace, entry: Arc<ClientEntry>) {
+        self.by_id.lock().insert(entry.id, (namespace, entry));
     }
 
     pub(super) fn remove(&self, id: u64) {
         self.by_id.lock().remove(&id);
     }
 
-    pub(super) fn find(&self, filter: &ClientFilter) -> Vec<Arc<ClientEntry>> {
+    pub(super) fn find(&self, filter: &ClientFilter, view: &View) -> Vec<Arc<ClientEntry>> {
         let by_id = self.by_id.lock();
-        by_id.values().filter(|entry| filter.matches(entry)).cloned().collect()
+        let visible = by_id.values().filter(|(namespace, _)| view.includes(namespace));
+        visible.map(|(_, entry)| entry).filter(|entry| filter.matches(entry)).cloned().collect()
     }
 }
 

@@ -18,7 +18,7 @@ use super::issuers::Issuers;
 use super::jwks::PublishedKeys;
 use super::key::{self, KeyHash};
 use super::quota::{Quota, Quotas};
-use super::rules::Rules;
+use super::rules::{Action, Right, Rules};
 use super::signatures::SigningApp;
 use super::token::{ReadFile, TOKEN_LEN_MAX};
 pub use claimed::Claimed;
@@ -113,6 +113,16 @@ impl Grant {
     pub fn with_others(&self, others: Vec<Arc<Self>>) -> Self {
         let ends_s = others.iter().filter_map(|other| other.ends_s).chain(self.ends_s).min();
         Self { rules: self.rules.clone(), ends_s, others, ..self.for_backend() }
+    }
+
+    /// What an admin key grants in a namespace that is not its own: no right to topics or leases.
+    /// `None` for other keys.
+    fn as_admin_of(&self, namespace: &Namespace) -> Option<Self> {
+        self.rules.allows(Action::Admin).then(|| {
+            let mut rules = Rules::default();
+            rules.allow(Right::Admin, b"*");
+            Self { namespace: namespace.clone(), rules, ..self.for_backend() }
+        })
     }
 
     /// What a key grants. `by` is the digest of its entry.
@@ -320,8 +330,8 @@ impl AccessPolicy {
         self.authenticate_in(credential, None, now_s)
     }
 
-    /// Like `authenticate`, for a request that may name a namespace. Only derived keys follow it.
-    /// Other keys and tokens have their own.
+    /// Like `authenticate`, for a request that may name a namespace. Only derived keys and admin
+    /// keys follow it. Other keys and tokens have their own.
     pub fn authenticate_in(
         &self,
         credential: &[u8],
@@ -347,7 +357,8 @@ impl AccessPolicy {
         if grant.ends_s.is_some_and(|ends| ends <= now_s) {
             return Err(AuthError::Expired);
         }
-        Ok(grant)
+        let other = requested.filter(|requested| **requested != grant.namespace);
+        Ok(other.and_then(|other| grant.as_admin_of(other)).map_or(grant, Arc::new))
     }
 
     fn authenticate_cluster_key(
@@ -378,7 +389,11 @@ impl AccessPolicy {
         }
         match &grant.principal {
             Principal::Key(id) => match (self.file.keys.get(id), self.file.derived.get(id)) {
-                (Some(entry), _) => std::ptr::eq(&*entry.grant, grant) || *entry.grant == *grant,
+                (Some(KeyEntry { grant: own, .. }), _) => {
+                    std::ptr::eq(&**own, grant)
+                        || **own == *grant
+                        || own.as_admin_of(&grant.namespace).is_some_and(|it| it == *grant)
+                }
                 (None, Some(key)) => key.still_grants(grant),
                 (None, None) => {
                     let version =

@@ -22,6 +22,7 @@ use super::words::counted;
 
 pub(super) fn assemble(inputs: &StatusInputs, problems: Vec<ProblemStatus>) -> StatusReport {
     StatusReport {
+        namespace: String::new(),
         node: node(inputs),
         cluster: cluster(inputs),
         members: inputs.members.iter().map(|member| self::member(inputs, member)).collect(),

@@ -285,7 +285,8 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     let watches = overview.unsafe_watches.iter();
     all.extend(watches.filter(|watch| watch.reason == "no_primary_key").map(without_key));
     for RestoreStep { subject, message, hint } in &overview.restore_steps {
-        all.push(problem(codes::RESTORE_INCOMPLETE, subject, message.clone(), hint.as_str()));
+        let found = problem(codes::RESTORE_INCOMPLETE, subject, message.clone(), hint.as_str());
+        all.push(found.only_for_admins());
     }
     if let Some(age) = overview.outbox_oldest_seconds.filter(|age| *age >= OUTBOX_LATE_S) {
         let message = format!("a message has waited in the outbox for {}", lasting(age));

@@ -71,12 +71,12 @@ impl StatusHandle {
     pub(super) async fn directory_here(&self) -> Directory {
         let deps = &self.shared.deps;
         let filter = SessionFilter { limit: ROWS_MAX, ..SessionFilter::default() };
-        let (sessions, total) = deps.broker.list(&filter);
+        let (sessions, total) = deps.broker.list(&filter, &View::All);
         let mut here = Directory { is_partial: total > ROWS_MAX as u64, ..Directory::default() };
         let ids: Vec<_> = sessions.iter().filter(|it| it.attached).map(|it| it.id).collect();
         for client in deps.broker.clients(&ids, &View::All) {
             let id = client.name.session.map(|id| id.to_string()).unwrap_or_default();
-            let Ok(session) = deps.broker.describe(&id) else { continue };
+            let Ok(session) = deps.broker.describe(&id, &View::All) else { continue };
             let namespace = session.namespace.to_string();
             let parts = match (&client.name.namespace, client.name.session) {
                 (Some(namespace), Some(session)) => deps.live.parts_of(namespace, session).await,

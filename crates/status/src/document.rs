@@ -11,6 +11,10 @@ use super::handlers::{HandlersStatus, LiveStatus};
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StatusReport {
+    /// The only namespace whose problems, handlers and load are listed. Empty if all are. The
+    /// other figures always count all namespaces.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
     pub node: NodeStatus,
     pub cluster: ClusterStatus,
     pub members: Vec<MemberStatus>,

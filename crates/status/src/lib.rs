@@ -26,6 +26,7 @@ mod redis;
 #[cfg(test)]
 mod tests;
 mod usage;
+mod view;
 mod why;
 mod words;
 
@@ -60,7 +61,7 @@ pub use probe::{Probe, ProbeDeps};
 use problems::ProblemLog;
 pub use usage::{NodeUsage, UsageReport};
 use waxwing_base::types::Time;
-use waxwing_broker::Broker;
+use waxwing_broker::{Broker, View};
 use waxwing_config::Faults;
 use waxwing_config::limits::LimitsHandle;
 use waxwing_control::service::ControlHandle;
@@ -163,8 +164,14 @@ impl StatusHandle {
         Self { shared }
     }
 
+    /// The report with all namespaces, for the node itself.
     pub fn report(&self) -> StatusReport {
         self.report_of(&self.gather())
+    }
+
+    /// The report for an operator.
+    pub fn report_for(&self, view: &View) -> StatusReport {
+        self.report().within(view)
     }
 
     /// Checks whether this node is ready for clients. Returns the reason if it is not.
@@ -191,7 +198,7 @@ impl StatusHandle {
     }
 
     /// Renders the page `/metrics`, with current gauges and the series of the current members.
-    pub fn render_metrics(&self, exporter: &Exporter) -> String {
+    pub fn render_metrics(&self, exporter: &Exporter, view: &View) -> String {
         let members = self.shared.deps.membership.members();
         let refresh = || {
             let inputs = self.gather();
@@ -199,7 +206,8 @@ impl StatusHandle {
             gauges::set_tasks(self.shared.deps.supervisor.task_count());
             self.set_usage_metrics();
         };
-        exporter.render(refresh, |peer| members.iter().any(|it| it.name.as_str() == peer))
+        let is_member = |peer: &str| members.iter().any(|it| it.name.as_str() == peer);
+        view::metrics_within(exporter.render(refresh, is_member), view)
     }
 
     /// Notes the errors of a reload. They are a problem until a reload has none.

@@ -22,6 +22,7 @@ use waxwing_runtime::problem_codes::{self as codes, ProblemCode};
 
 use super::document::ProblemStatus;
 use super::inputs::StatusInputs;
+use super::overview::summary::INTERNAL;
 
 pub(super) use members::rank;
 
@@ -40,6 +41,13 @@ pub(super) struct DetectedProblem {
     pub hint: String,
     /// When the problem started, if the module that reported it knows.
     pub since: Option<Time>,
+}
+
+impl DetectedProblem {
+    /// For a problem whose text can name any tenant. Only the view of all namespaces shows it.
+    pub(super) fn only_for_admins(self) -> Self {
+        Self { namespace: INTERNAL.to_string(), ..self }
+    }
 }
 
 pub(super) fn problem(

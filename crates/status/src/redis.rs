@@ -42,14 +42,21 @@ impl StatusHandle {
 }
 
 pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
-    let recent =
-        || inputs.refused_commands.iter().filter(|(_, it)| inputs.now < it.at + REPORTED_FOR);
-    let Some((_, last)) = recent().max_by_key(|(_, it)| it.at) else { return };
-    let names: Vec<_> = recent().map(|(name, _)| name.to_ascii_uppercase()).collect();
-    let message = format!(
-        "this node has refused Redis commands that are not pub/sub, last in namespace {}: {}",
-        last.namespace,
-        names.join(", ")
-    );
-    all.push(problem(problem_codes::REDIS_UNSUPPORTED, "", message, last.advice));
+    let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
+    for (name, refusal) in &inputs.refused_commands {
+        if inputs.now < refusal.at + REPORTED_FOR {
+            by_namespace.entry(refusal.namespace.as_str()).or_default().push((name, refusal));
+        }
+    }
+    for (namespace, refused) in by_namespace {
+        let names: Vec<_> = refused.iter().map(|(name, _)| name.to_ascii_uppercase()).collect();
+        let message = format!(
+            "this node has refused Redis commands that are not pub/sub, last in namespace {namespace}: {}",
+            names.join(", ")
+        );
+        let last = refused.iter().map(|(_, refusal)| refusal).max_by_key(|refusal| refusal.at);
+        let advice = last.map_or("", |last| last.advice);
+        let found = problem(problem_codes::REDIS_UNSUPPORTED, namespace, message, advice);
+        all.push(DetectedProblem { namespace: namespace.to_owned(), ..found });
+    }
 }

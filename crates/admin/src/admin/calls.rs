@@ -7,7 +7,7 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
 use waxwing_base::types::SessionId;
-use waxwing_broker::{BrokerError, SessionFilter};
+use waxwing_broker::{BrokerError, SessionFilter, View};
 use waxwing_config::address;
 use waxwing_grpc::pages::{self, Page, PageRequest};
 use waxwing_grpc::{RequestContext, convert};
@@ -36,8 +36,8 @@ pub(super) async fn status(
     admin: &AdminService,
     request: Request<StatusRequest>,
 ) -> Result<Response<StatusResponse>, Status> {
-    RequestContext::require_observe(&request)?;
-    let json = serde_json::to_string(&admin.deps.status.report())
+    let view = RequestContext::view(&request, "")?;
+    let json = serde_json::to_string(&admin.deps.status.report_for(&view))
         .map_err(|error| convert::status(Code::Internal, "report", error.to_string()))?;
     Ok(Response::new(StatusResponse { json }))
 }
@@ -46,8 +46,8 @@ pub(super) async fn members(
     admin: &AdminService,
     request: Request<MembersRequest>,
 ) -> Result<Response<MembersResponse>, Status> {
-    RequestContext::require_observe(&request)?;
-    let rows = admin.deps.status.report().members;
+    let view = RequestContext::view(&request, "")?;
+    let rows = admin.deps.status.report_for(&view).members;
     let members = rows.into_iter().map(convert::member_info).collect();
     Ok(Response::new(MembersResponse { members }))
 }
@@ -135,7 +135,7 @@ pub(super) async fn list_sessions(
     admin: &AdminService,
     request: Request<ListSessionsRequest>,
 ) -> Result<Response<ListSessionsResponse>, Status> {
-    let namespace = RequestContext::require_observe(&request)?.named("")?;
+    let view = RequestContext::view(&request, "")?;
     let (metadata, _, request) = request.into_parts();
     let ListSessionsRequest { slow, front, limit, page_token } = request;
     let limit = list_len(limit);
@@ -145,8 +145,8 @@ pub(super) async fn list_sessions(
         id => Some(SessionId::parse(id).ok_or_else(pages::malformed)?),
     };
     // One item more than the page takes shows whether there is another page.
-    let filter = SessionFilter { slow, front, namespace, after, limit: limit as usize + 1 };
-    let (reports, total) = admin.deps.broker.list_in_parts(&filter).await;
+    let filter = SessionFilter { slow, front, after, limit: limit as usize + 1 };
+    let (reports, total) = admin.deps.broker.list_in_parts(&filter, &view).await;
     let node = admin.deps.broker.node();
     let rows = reports.into_iter().map(|report| convert::session_info(report, node));
     let Page { items: sessions, next_page_token } =
@@ -158,10 +158,8 @@ pub(super) async fn describe_session(
     admin: &AdminService,
     request: Request<DescribeSessionRequest>,
 ) -> Result<Response<SessionInfo>, Status> {
-    let context = RequestContext::require_observe(&request)?;
-    let report =
-        admin.deps.broker.describe(&request.get_ref().id).map_err(|error| admin.refused(&error))?;
-    context.check_namespace(report.namespace.as_str())?;
+    let (view, id) = (RequestContext::view(&request, "")?, &request.get_ref().id);
+    let report = admin.deps.broker.describe(id, &view).map_err(|error| admin.refused(&error))?;
     Ok(Response::new(convert::session_info(report, admin.deps.broker.node())))
 }
 
@@ -170,7 +168,7 @@ pub(super) async fn kill_session(
     request: Request<KillSessionRequest>,
 ) -> Result<Response<KillSessionResponse>, Status> {
     let (context, id) = (RequestContext::require_admin(&request)?, &request.get_ref().id);
-    if let Ok(report) = admin.deps.broker.describe(id) {
+    if let Ok(report) = admin.deps.broker.describe(id, &View::All) {
         context.check_namespace(report.namespace.as_str())?;
     }
     admin.deps.broker.kill(id).await.map_err(|error| admin.refused(&error))?;
@@ -235,7 +233,7 @@ pub(super) async fn watch_cluster(
     admin: &AdminService,
     request: Request<WatchClusterRequest>,
 ) -> Result<Response<ResponseStream<WatchClusterResponse>>, Status> {
-    let view = AdminService::view(&request, &request.get_ref().namespace)?;
+    let view = RequestContext::view(&request, &request.get_ref().namespace)?;
     let (broker, auth) = (admin.deps.broker.clone(), RequestContext::of(&request)?.auth().clone());
     let documents = admin.deps.status.watch_overview(view);
     let responses = documents.map(move |json| -> Result<_, Status> {
@@ -250,7 +248,7 @@ pub(super) async fn usage(
     admin: &AdminService,
     request: Request<UsageRequest>,
 ) -> Result<Response<UsageResponse>, Status> {
-    let view = AdminService::view(&request, &request.get_ref().namespace)?;
+    let view = RequestContext::view_of_totals(&request, &request.get_ref().namespace)?;
     let json = serde_json::to_string(&admin.deps.status.usage(&view).await)
         .map_err(|error| convert::status(Code::Internal, "report", error.to_string()))?;
     Ok(Response::new(UsageResponse { json }))
@@ -260,7 +258,7 @@ pub(super) async fn why(
     admin: &AdminService,
     request: Request<WhyRequest>,
 ) -> Result<Response<WhyResponse>, Status> {
-    let view = AdminService::view(&request, &request.get_ref().namespace)?;
+    let view = RequestContext::view(&request, &request.get_ref().namespace)?;
     let WhyRequest { about, topic, follow, .. } = request.into_inner();
     let of_broker = |error: BrokerError| convert::status_of(&error);
     let question = Question { about, topic };

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use tonic::{Code, Request, Response, Status};
+use waxwing_broker::BrokerError;
 use waxwing_control::model::command::NewKey;
 use waxwing_control::model::records::{KeyEntry, NamespaceEntry, QuotaRecord};
 use waxwing_control::model::{Answer, Change, Refusal};
 use waxwing_control::raft::calls::ProposalError;
-use waxwing_grpc::convert::status;
+use waxwing_grpc::convert::{status, status_of};
 use waxwing_grpc::pages::{Page, PageRequest};
 use waxwing_grpc::{GrpcDeps, RequestContext};
 use waxwing_proto::v1::{
@@ -73,7 +74,10 @@ pub(super) async fn get_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<GetNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
-    RequestContext::require_observe(&request)?.check_namespace(&request.get_ref().name)?;
+    RequestContext::of(&request)?.check_namespace(&request.get_ref().name)?;
+    if !RequestContext::view(&request, "")?.includes_name(&request.get_ref().name) {
+        return Err(status_of(&BrokerError::OtherNamespace));
+    }
     let is_fresh = deps.control.is_fresh().await;
     match info_of(deps, &request.into_inner().name) {
         Ok(info) => Ok(info.map(|info| NamespaceInfo { fresh: Some(is_fresh), ..info })),
@@ -89,7 +93,7 @@ pub(super) async fn list_namespaces(
     ControlService { deps, .. }: &ControlService,
     request: Request<ListNamespacesRequest>,
 ) -> Result<Response<ListNamespacesResponse>, Status> {
-    let context = RequestContext::require_observe(&request)?.clone();
+    let view = RequestContext::view(&request, "")?;
     let (metadata, _, request) = request.into_parts();
     let ListNamespacesRequest { page_size, page_token } = request;
     let mut page = PageRequest::new("namespaces", page_size, &page_token)?;
@@ -101,7 +105,7 @@ pub(super) async fn list_namespaces(
     let state = deps.control.state();
     let authenticator = deps.broker.authenticator();
     let rest = state.namespaces_after(page.after_text()?);
-    let rest = rest.filter(|(name, _)| context.check_namespace(name).is_ok());
+    let rest = rest.filter(|(name, _)| view.includes_name(name));
     let Page { items: namespaces, next_page_token } = page.fill(rest.map(|(name, entry)| {
         let is_overridden = authenticator.overrides_namespace(name);
         (name, namespace_info(&state, name, entry, is_overridden))
@@ -175,7 +179,7 @@ pub(super) async fn list_keys(
     ControlService { deps, .. }: &ControlService,
     request: Request<ListKeysRequest>,
 ) -> Result<Response<ListKeysResponse>, Status> {
-    let named = RequestContext::require_observe(&request)?.named(&request.get_ref().namespace)?;
+    let view = RequestContext::view(&request, &request.get_ref().namespace)?;
     let (metadata, _, request) = request.into_parts();
     let ListKeysRequest { page_size, page_token, .. } = request;
     let mut page = PageRequest::new("keys", page_size, &page_token)?;
@@ -185,10 +189,9 @@ pub(super) async fn list_keys(
     let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();
     let state = deps.control.state();
-    let is_selected =
-        |entry: &KeyEntry| named.as_ref().is_none_or(|named| *entry.namespace == *named.as_str());
     let authenticator = deps.broker.authenticator();
-    let rest = state.keys_after(page.after_text()?).filter(|(_, entry)| is_selected(entry));
+    let rest = state.keys_after(page.after_text()?);
+    let rest = rest.filter(|(_, entry)| view.includes_name(&entry.namespace));
     let Page { items: keys, next_page_token } = page
         .fill(rest.map(|(id, entry)| (id, key_info(id, entry, authenticator.has_file_key(id)))));
     Ok(Response::new(ListKeysResponse { keys, applied, next_page_token, fresh }))

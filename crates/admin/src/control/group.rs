@@ -71,9 +71,9 @@ pub(super) async fn control_status(
     ControlService { deps, .. }: &ControlService,
     request: Request<ControlStatusRequest>,
 ) -> Result<Response<ControlStatusResponse>, Status> {
-    RequestContext::require_observe(&request)?;
+    let view = RequestContext::view(&request, "")?;
     let group = deps.control.report().group;
-    let problems = deps.status.report().problems;
+    let problems = deps.status.report_for(&view).problems;
     let problem = problems.into_iter().find(|problem| problem.code.starts_with("control_"));
     let problem = problem.map(|problem| match &*problem.hint {
         "" => problem.message,
@@ -104,15 +104,16 @@ pub(super) async fn list_audit(
     ControlService { deps, .. }: &ControlService,
     request: Request<ListAuditRequest>,
 ) -> Result<Response<ListAuditResponse>, Status> {
-    RequestContext::require_observe(&request)?;
+    let view = RequestContext::view(&request, "")?;
     let limit = match request.into_inner().limit {
         0 => AUDIT_LEN,
         limit => limit as usize,
     };
     let fresh = Some(deps.control.is_fresh().await);
     let lines = deps.control.read(|state| {
-        let skipped = state.audit().count().saturating_sub(limit);
-        state.audit().skip(skipped).map(audit_line).collect()
+        let shown = || state.audit().filter(|line| view.includes_name(line.namespace()));
+        let skipped = shown().count().saturating_sub(limit);
+        shown().skip(skipped).map(audit_line).collect()
     });
     Ok(Response::new(ListAuditResponse { lines, fresh }))
 }

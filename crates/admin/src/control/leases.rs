@@ -15,9 +15,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Response, Status};
-use waxwing_broker::{
-    AuthContext, BrokerError, ConnectRequest, LeaseSessionGuard, keep_alive_interval,
-};
+use waxwing_broker::{AuthContext, ConnectRequest, LeaseSessionGuard, keep_alive_interval};
 use waxwing_control::model::records::OwnerId;
 use waxwing_control::model::{
     Acquire, Answer, Change, LeaseKey, Owner, Refusal, check_lease_key, check_ttl,
@@ -237,11 +235,7 @@ async fn allow(deps: &GrpcDeps, lease: &LeaseKey, is_renewal: bool) -> Result<()
 
 /// A client changes leases only in the namespace of its key.
 fn lease_auth<T>(request: &Request<T>) -> Result<AuthContext, Status> {
-    let context = RequestContext::of(request)?;
-    if context.namespace() != context.auth().namespace() {
-        return Err(convert::status_of(&BrokerError::OtherNamespace));
-    }
-    Ok(context.auth().clone())
+    Ok(RequestContext::of(request)?.auth().clone())
 }
 
 fn lease_of(auth: &AuthContext, name: &str) -> Result<LeaseKey, Status> {

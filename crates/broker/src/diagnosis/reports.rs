@@ -9,7 +9,7 @@ use waxwing_pubsub::mailbox::MailboxReport;
 
 use crate::sessions::decisions::SessionView;
 use crate::sessions::state::{AttachmentState, ClientInfo};
-use crate::{Broker, BrokerError, Table};
+use crate::{Broker, BrokerError, Table, View};
 
 /// The maximum number of topics, and of patterns, in the description of a session.
 const NAMES_MAX: usize = 1_000;
@@ -24,8 +24,6 @@ pub struct SessionFilter {
     pub slow: bool,
     /// Only sessions of this front. Empty for all fronts.
     pub front: String,
-    /// Only sessions of this namespace.
-    pub namespace: Option<Namespace>,
     /// Only sessions with a higher id. The total includes the others.
     pub after: Option<SessionId>,
     pub limit: usize,
@@ -52,25 +50,30 @@ pub struct SessionReport {
 impl Broker {
     /// Returns the matching sessions in order of id, and how many sessions match in total. Visits
     /// only the returned sessions if the filter includes all sessions.
-    pub fn list(&self, filter: &SessionFilter) -> (Vec<SessionReport>, u64) {
-        let mut listing = Listing::new(filter);
+    pub fn list(&self, filter: &SessionFilter, view: &View) -> (Vec<SessionReport>, u64) {
+        let mut listing = Listing::new(filter, view);
         while listing.visit_next(&self.shared.table) {}
         (listing.found, listing.total)
     }
 
     /// Like `list`, but yields to other tasks.
-    pub async fn list_in_parts(&self, filter: &SessionFilter) -> (Vec<SessionReport>, u64) {
-        let mut listing = Listing::new(filter);
+    pub async fn list_in_parts(
+        &self,
+        filter: &SessionFilter,
+        view: &View,
+    ) -> (Vec<SessionReport>, u64) {
+        let mut listing = Listing::new(filter, view);
         while listing.visit_next(&self.shared.table) {
             tokio::task::yield_now().await;
         }
         (listing.found, listing.total)
     }
 
-    pub fn describe(&self, id: &str) -> Result<SessionReport, BrokerError> {
+    /// A session outside the view is unknown.
+    pub fn describe(&self, id: &str, view: &View) -> Result<SessionReport, BrokerError> {
         let session = SessionId::parse(id);
         let row = session.and_then(|session| self.shared.table.lock().row(session));
-        let Some(row) = row else {
+        let Some(row) = row.filter(|row| row.is_in(view)) else {
             return Err(BrokerError::UnknownSession(id.chars().take(64).collect()));
         };
         let (topics, patterns) = row.names(NAMES_MAX);
@@ -81,6 +84,9 @@ impl Broker {
 /// A list that is being made.
 struct Listing<'a> {
     filter: &'a SessionFilter,
+    view: &'a View,
+    /// Whether every session matches.
+    includes_all: bool,
     found: Vec<SessionReport>,
     total: u64,
     /// The last session that was visited, or the one that the list begins after.
@@ -88,16 +94,17 @@ struct Listing<'a> {
 }
 
 impl<'a> Listing<'a> {
-    fn new(filter: &'a SessionFilter) -> Self {
+    fn new(filter: &'a SessionFilter, view: &'a View) -> Self {
+        let includes_all = !filter.slow && filter.front.is_empty() && *view == View::All;
         // The total of some sessions is known only after a visit to all.
-        let visited = filter.after.filter(|_| filter.includes_all());
-        Self { filter, found: Vec::new(), total: 0, visited }
+        let visited = filter.after.filter(|_| includes_all);
+        Self { filter, view, includes_all, found: Vec::new(), total: 0, visited }
     }
 
     /// Returns `false` if the list is complete.
     fn visit_next(&mut self, table: &Mutex<Table>) -> bool {
         let SessionFilter { after, limit, .. } = *self.filter;
-        let includes_all = self.filter.includes_all();
+        let includes_all = self.includes_all;
         let left = limit - self.found.len();
         let most = if includes_all { left.min(VISITED_AT_ONCE) } else { VISITED_AT_ONCE };
         let (ids, rows, count) = {
@@ -108,7 +115,8 @@ impl<'a> Listing<'a> {
             let rows: Vec<Row> = ids.iter().filter_map(|id| table.row(*id)).collect();
             (ids, rows, table.clients.len() as u64)
         };
-        let matching: Vec<&Row> = rows.iter().filter(|row| self.filter.matches(row)).collect();
+        let matching: Vec<&Row> =
+            rows.iter().filter(|row| row.is_in(self.view) && self.filter.matches(row)).collect();
         self.total = if includes_all { count } else { self.total + matching.len() as u64 };
         let listed = matching.into_iter().filter(|row| after.is_none_or(|after| row.id > after));
         self.found.extend(listed.take(left).map(Row::report));
@@ -138,6 +146,10 @@ impl Table {
 }
 
 impl Row {
+    fn is_in(&self, view: &View) -> bool {
+        view.includes(self.info.auth.namespace())
+    }
+
     fn mailbox(&self) -> MailboxReport {
         self.state.as_ref().map(|state| state.mailbox.report()).unwrap_or_default()
     }
@@ -178,15 +190,8 @@ impl Row {
 }
 
 impl SessionFilter {
-    fn includes_all(&self) -> bool {
-        !self.slow && self.front.is_empty() && self.namespace.is_none()
-    }
-
     fn matches(&self, row: &Row) -> bool {
         if !self.front.is_empty() && self.front != row.info.front() {
-            return false;
-        }
-        if self.namespace.as_ref().is_some_and(|it| it != row.info.auth.namespace()) {
             return false;
         }
         if !self.slow {
@@ -253,8 +258,8 @@ mod tests {
             ("http", None, 2, vec![]),
         ] {
             let (front, after) = (front.to_owned(), after.map(session));
-            let filter = SessionFilter { slow: false, front, namespace: None, after, limit };
-            let mut listing = Listing::new(&filter);
+            let filter = SessionFilter { slow: false, front, after, limit };
+            let mut listing = Listing::new(&filter, &View::All);
             while listing.visit_next(&table) {}
             let found: Vec<SessionId> = listing.found.iter().map(|report| report.id).collect();
             assert_eq!(found, expected.into_iter().map(session).collect::<Vec<_>>(), "{filter:?}");
@@ -271,7 +276,7 @@ mod tests {
     fn list_of_all_visits_only_returned_sessions() {
         let table = table(2_500);
         let filter = SessionFilter { limit: 1_200, ..SessionFilter::default() };
-        let mut listing = Listing::new(&filter);
+        let mut listing = Listing::new(&filter, &View::All);
         assert!(listing.visit_next(&table));
         assert_eq!(listing.visited, Some(session(999)));
         assert!(!listing.visit_next(&table));

@@ -1,13 +1,14 @@
-//! Which clients and topics an operator may see.
+//! The namespaces that an operator may see. Every read of an operator takes this value, on all
+//! ports.
 //!
-//! Invariant: a key that may only observe sees the clients and topics of its own namespace. The
-//! state of the nodes belongs to no namespace.
+//! Invariant: only a key with `admin` sees the clients, topics, keys and problems of a namespace
+//! that is not its own. The state of the nodes belongs to no namespace.
 
 use waxwing_base::types::Namespace;
 
 use crate::{AuthContext, BrokerError, ClientName};
 
-/// The clients and topics that an operator may see.
+/// The namespaces that an operator may see.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum View {
     All,
@@ -17,6 +18,11 @@ pub enum View {
 impl View {
     pub fn includes(&self, namespace: &Namespace) -> bool {
         self.namespace().is_none_or(|own| namespace.is_of(own))
+    }
+
+    /// Like `includes`, for a text. Only the view of all includes templates such as `tenant-*`.
+    pub fn includes_name(&self, name: &str) -> bool {
+        self.namespace().is_none_or(|own| own.as_str() == name)
     }
 
     /// Whether the view includes this client. Only the view of all includes clients without a
@@ -52,6 +58,13 @@ impl AuthContext {
             Ok(()) => View::All,
             Err(_) => View::Namespace(self.namespace().clone()),
         })
+    }
+
+    /// Like `view`, for metrics and usage. A key of the namespace `default` monitors and bills all
+    /// tenants.
+    pub fn view_of_totals(&self) -> Result<View, BrokerError> {
+        let view = self.view()?;
+        Ok(if *self.namespace() == Namespace::default() { View::All } else { view })
     }
 }
 

@@ -65,6 +65,13 @@ pub(crate) fn query<T: DeserializeOwned>(uri: &Uri, names: &'static str) -> Resu
 #[derive(Debug)]
 pub(crate) struct Named(pub Option<Namespace>);
 
+impl Named {
+    /// The namespace that the request names here or in this field. Fails if they differ.
+    pub(super) fn or_field(self, field: &str) -> Result<Option<Namespace>, ApiError> {
+        Ok(headers::same_namespace(self.0, field)?)
+    }
+}
+
 impl<S: Sync> FromRequestParts<S> for Named {
     type Rejection = ApiError;
 
@@ -74,8 +81,8 @@ impl<S: Sync> FromRequestParts<S> for Named {
 }
 
 /// What the client may see as an operator, limited to the namespace that the request names.
-pub(super) fn view(auth: &AuthContext, Named(named): Named, other: &str) -> Result<View, ApiError> {
-    Ok(auth.view()?.within(headers::same_namespace(named, other)?)?)
+pub(super) fn view(auth: &AuthContext, named: Named, field: &str) -> Result<View, ApiError> {
+    Ok(auth.view()?.within(named.or_field(field)?)?)
 }
 
 /// Reads an object. `example` is a valid one, for the error.

@@ -82,9 +82,8 @@ impl Connection {
             attributes: self.session.attributes().clone(),
             at: self.shared.deps.clock.now(),
         };
-        self.shared.clients.add(self.entry.clone());
-        let shared = self.shared.clone();
-        let namespace = attachment.auth().namespace();
+        let (shared, namespace) = (self.shared.clone(), attachment.auth().namespace());
+        shared.clients.add(namespace.clone(), self.entry.clone());
         let sharded = (*namespace != shared.channels).then(|| Box::new(namespace.sharded()));
         self.client =
             Some(Box::new(ClientSession { attachment, sharded, id: self.entry.id, shared }));

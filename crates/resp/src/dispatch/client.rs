@@ -1,9 +1,12 @@
 //! What other clients and operators see of a client, and the subcommands of `CLIENT` about it.
 
+use std::sync::Arc;
+
 use waxwing_base::types::Time;
 use waxwing_broker::{BrokerError, DisconnectReason};
 
 use super::CommandBatch;
+use crate::clients::ClientEntry;
 use crate::connection::Connection;
 use crate::session::{Action, ClientFilter, KillRequest};
 
@@ -43,6 +46,12 @@ impl CommandBatch<'_> {
         may.err()
     }
 
+    /// The matching clients that this client may see.
+    fn find_clients(&self, filter: &ClientFilter) -> Vec<Arc<ClientEntry>> {
+        let view = self.connection.client.as_ref().and_then(|client| client.auth().view().ok());
+        view.map(|view| self.connection.shared.clients.find(filter, &view)).unwrap_or_default()
+    }
+
     pub(super) fn client_info(&mut self) {
         let entry = self.connection.entry.clone();
         entry.activity.lock().attributes = self.connection.session.attributes().clone();
@@ -52,7 +61,7 @@ impl CommandBatch<'_> {
 
     pub(super) fn client_list(&mut self, filter: &ClientFilter) {
         self.connection.update_activity(self.now);
-        let entries = self.connection.shared.clients.find(filter);
+        let entries = self.find_clients(filter);
         let lines: String = entries.iter().map(|entry| entry.line(self.now)).collect();
         self.reply(|printer| printer.text(&lines));
     }
@@ -62,7 +71,7 @@ impl CommandBatch<'_> {
         request: KillRequest,
     ) -> Result<(), DisconnectReason> {
         let KillRequest { filter, is_old_form } = request;
-        let entries = self.connection.shared.clients.find(&filter);
+        let entries = self.find_clients(&filter);
         let own = self.connection.entry.id;
         let mut killed: u64 = 0;
         let mut includes_own = false;

@@ -185,10 +185,4 @@ impl AccessPolicy {
     pub fn origins(&self) -> &[AllowedOrigin] {
         &self.file.origins
     }
-
-    /// Whether a request with this key may choose this namespace, if the key is valid.
-    pub fn lets_choose(&self, credential: &[u8], namespace: &Namespace) -> bool {
-        let key = key::id_of(credential.trim_ascii()).and_then(|id| self.file.derived.get(id));
-        key.is_some_and(|key| key.opens(namespace))
-    }
 }

@@ -31,14 +31,10 @@ const CAN_WAIT: [&ProblemCode; 3] =
 /// Lists each problem once, the most urgent first. Nodes word the same problem differently, so its
 /// code and subject decide.
 pub(super) fn merge_problems(answers: &[NodeAnswer], view: &View) -> Vec<ProblemRow> {
-    let is_shown = |namespace: &str| {
-        let own = view.namespace();
-        namespace.is_empty() || own.is_none_or(|own| own.as_str() == namespace)
-    };
     let mut merged = BTreeMap::new();
     for NodeAnswer { name, summary } in answers {
         let Ok((summary, _)) = summary else { continue };
-        for problem in summary.problems.iter().filter(|problem| is_shown(&problem.namespace)) {
+        for problem in summary.problems.iter().filter(|problem| problem.is_in(view)) {
             let row: &mut ProblemRow = merged
                 .entry((&problem.code, &problem.subject, &problem.namespace))
                 .or_insert_with(|| ProblemRow { nodes: Vec::new(), problem: problem.clone() });
@@ -79,7 +75,7 @@ fn urgency(row: &ProblemRow, has_down_node: bool) -> impl Ord + use<> {
 }
 
 /// The first sentence of the page: the most urgent problem, or that all is well.
-pub(super) fn headline(problems: &[ProblemRow], nodes: &[NodeRow]) -> Headline {
+pub(super) fn headline(problems: &[ProblemRow], nodes: &[NodeRow], view: &View) -> Headline {
     let has_down_node = has_down_node(problems);
     let serious = problems.iter().filter(|row| row.problem.severity != Severity::Info.as_str());
     if let Some(ProblemRow { problem, .. }) = serious.min_by_key(|row| urgency(row, has_down_node))
@@ -111,9 +107,10 @@ pub(super) fn headline(problems: &[ProblemRow], nodes: &[NodeRow]) -> Headline {
     let connections: u64 = nodes.iter().map(|node| node.connections).sum();
     let (nodes, connections) =
         (counted(live().count() as u64, "node"), counted(connections, "connection"));
+    let only = view.namespace().map(|it| format!(" in the namespace {it}")).unwrap_or_default();
     Headline {
         level: "ok".to_owned(),
-        text: format!("All well: {nodes}, {connections}"),
+        text: format!("All well: {nodes}, {connections}{only}"),
         next_step: String::new(),
     }
 }

@@ -75,7 +75,7 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
         node: report.node.name.clone(),
         namespace: view.namespace().map(ToString::to_string).unwrap_or_default(),
         time_ms: *time_ms,
-        headline: headline(&problems, &nodes),
+        headline: headline(&problems, &nodes, view),
         now: Figures {
             // Gossip has the connections of nodes that have not answered.
             connections: nodes.iter().map(|node| node.connections).sum(),

@@ -263,10 +263,9 @@ fn named(problems: &[ProblemStatus], node: &NodeName) -> Vec<ProblemStatus> {
 }
 
 fn handlers(report: &StatusReport, view: &View) -> Vec<HandlerRow> {
-    let is_shown = |name: &str| view.namespace().is_none_or(|namespace| namespace.as_str() == name);
     let handlers = report.handlers.called.iter();
     let mut rows: Vec<_> = handlers
-        .filter(|handler| is_shown(&handler.namespace))
+        .filter(|handler| view.includes_name(&handler.namespace))
         .map(|handler| HandlerRow {
             namespace: handler.namespace.clone(),
             url: handler.url.clone(),

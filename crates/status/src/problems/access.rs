@@ -5,7 +5,6 @@ use waxwing_broker::UnreadKeys;
 use super::place::place;
 use super::{DetectedProblem, codes, problem};
 use crate::inputs::StatusInputs;
-use crate::overview::summary::INTERNAL;
 use crate::words::counted;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
@@ -43,7 +42,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let message = format!("this node can't read the keys at {address}: {why}; {effect}");
         let me = place(&inputs.me);
         let hint = format!("run on {me}: curl '{address}'; it must print the keys of the issuer");
-        all.push(problem(codes::ISSUER_KEYS, address, message, hint));
+        all.push(problem(codes::ISSUER_KEYS, address, message, hint).only_for_admins());
     }
     let mut faults = inputs.reload_faults.iter();
     if let Some(first) = faults.next() {
@@ -58,8 +57,6 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             }
             None => "correct the file, then run waxwing reload --pid PID".to_owned(),
         };
-        // The message can name any app, so operators of a single namespace must not see it.
-        let found = problem(codes::SETTINGS_INVALID, "", message, hint);
-        all.push(DetectedProblem { namespace: INTERNAL.to_string(), ..found });
+        all.push(problem(codes::SETTINGS_INVALID, "", message, hint).only_for_admins());
     }
 }

@@ -150,7 +150,7 @@ impl StatusHandle {
 
     fn namespaces_of_clients(&self) -> BTreeSet<Namespace> {
         let filter = SessionFilter { limit: SESSIONS_MAX, ..SessionFilter::default() };
-        let (sessions, _) = self.shared.deps.broker.list(&filter);
+        let (sessions, _) = self.shared.deps.broker.list(&filter, &View::All);
         sessions.into_iter().map(|session| session.namespace).collect()
     }
 

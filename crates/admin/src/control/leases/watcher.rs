@@ -8,9 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tonic::{Request, Status};
-use waxwing_broker::{
-    AuthContext, BrokerError, DisconnectReason, EventEncoder, EventReceiver, GoAway, Welcome,
-};
+use waxwing_broker::{AuthContext, DisconnectReason, EventEncoder, EventReceiver, GoAway, Welcome};
 use waxwing_control::model::LeaseKey;
 use waxwing_control::service::{ChangeCursor, ControlHandle};
 use waxwing_grpc::{RequestContext, convert};
@@ -27,7 +25,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct LeaseScope {
     pub(super) auth: AuthContext,
     pub(super) namespace: Box<str>,
-    /// Operators see all leases, in any namespace.
+    /// Operators see all leases of the namespace.
     pub(super) sees_all: bool,
 }
 
@@ -36,14 +34,9 @@ impl LeaseScope {
         let context = RequestContext::of(request)?;
         let auth = context.auth();
         let sees_all = auth.may_observe().is_ok();
-        let may = if sees_all {
-            Ok(())
-        } else if context.namespace() == auth.namespace() {
-            auth.may_lease_any()
-        } else {
-            Err(BrokerError::OtherNamespace)
-        };
-        may.map_err(|error| convert::status_of(&error))?;
+        if !sees_all {
+            auth.may_lease_any().map_err(|error| convert::status_of(&error))?;
+        }
         let namespace = context.namespace().as_str().into();
         Ok(Self { auth: auth.clone(), namespace, sees_all })
     }
