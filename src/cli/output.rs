@@ -225,10 +225,7 @@ pub fn wrap(text: &str, width: u16) -> Vec<String> {
 /// Escapes control characters. Text of clients and nodes can then neither move the cursor nor fake
 /// a line.
 pub fn escape(text: &str) -> String {
-    let must_escape = |c: char| {
-        c.is_control() && c != '\n'
-            || matches!(c, '\u{200e}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-    };
+    let must_escape = |c: char| waxwing_base::terminal::is_control(c) && c != '\n';
     if !text.contains(must_escape) {
         return text.to_owned();
     }

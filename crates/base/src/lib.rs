@@ -18,5 +18,6 @@ pub mod protobuf;
 pub mod shrink;
 pub mod silence;
 pub mod slices;
+pub mod terminal;
 pub mod traceparent;
 pub mod types;

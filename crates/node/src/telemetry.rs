@@ -1,11 +1,11 @@
 //! The log. It goes to stderr as text or JSON, and its level can change while the node runs.
 //!
-//! Each event is one line, whatever its fields contain. Log text from clients with `?`: that
-//! escapes control characters, which could otherwise change the terminal.
+//! Each event is one line, and its fields have no control characters, whatever a client has sent.
 //!
 //! Invariant: an event never waits for stderr. A thread writes the lines, and a full queue drops
 //! and counts them.
 
+use std::fmt;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
@@ -13,10 +13,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder, WorkerGuard};
-use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::field::RecordFields;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::fmt::{FormatFields, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, reload};
+use waxwing_base::terminal::is_control;
 use waxwing_config::LogFormat;
 use waxwing_config::level::parse_level;
 use waxwing_runtime::files;
@@ -89,15 +92,17 @@ pub fn init(
     let registry = tracing_subscriber::registry().with(filter);
     let queue = NonBlockingBuilder::default().buffered_lines_limit(QUEUED_LINES_MAX);
     let (queue, guard) = queue.thread_name("log").finish(ListedStderr);
-    let to_stderr = |len_max| OneLine { queue: queue.clone(), len_max };
+    let to_stderr = |format| OneLine { queue: queue.clone(), format };
     let layer = tracing_subscriber::fmt::layer();
     match format {
         LogFormat::Text => {
-            let writer = to_stderr(TEXT_LINE_LEN_MAX);
-            registry.with(layer.with_writer(writer).with_ansi(colours)).try_init()
+            let writer = to_stderr(format);
+            registry
+                .with(layer.fmt_fields(EscapedFields).with_writer(writer).with_ansi(colours))
+                .try_init()
         }
         LogFormat::Json => {
-            let layer = layer.with_writer(to_stderr(usize::MAX)).with_ansi(false);
+            let layer = layer.with_writer(to_stderr(format)).with_ansi(false);
             registry.with(layer.json().flatten_event(true)).try_init()
         }
     }
@@ -125,9 +130,7 @@ impl Write for ListedStderr {
 #[derive(Debug, Clone)]
 struct OneLine {
     queue: NonBlocking,
-    /// No limit for JSON, which would be invalid if truncated. The code that logs a field bounds
-    /// it.
-    len_max: usize,
+    format: LogFormat,
 }
 
 impl MakeWriter<'_> for OneLine {
@@ -146,7 +149,7 @@ const FLUSH_TIME_MAX: Duration = Duration::from_millis(900);
 impl Write for OneLine {
     /// The formatter passes one complete event per call.
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        self.queue.write_all(&one_line(event, self.len_max))?;
+        self.queue.write_all(&one_line(event, self.format))?;
         let dropped = self.queue.error_counter().dropped_lines();
         if dropped > 0 {
             metrics::counter!(names::LOG_DROPPED).absolute(dropped as u64);
@@ -159,33 +162,82 @@ impl Write for OneLine {
     }
 }
 
-fn one_line(event: &[u8], len_max: usize) -> Vec<u8> {
-    let body = event.strip_suffix(b"\n").unwrap_or(event);
-    let cut = body.len().min(len_max);
-    let mut line = Vec::with_capacity(cut + 16);
-    for byte in &body[..cut] {
-        match byte {
-            b'\n' => line.extend_from_slice(b"\\n"),
-            b'\r' => line.extend_from_slice(b"\\r"),
-            _ => line.push(*byte),
+/// Escapes the fields of an event, but not the colours around them.
+struct EscapedFields;
+
+impl<'writer> FormatFields<'writer> for EscapedFields {
+    fn format_fields<R: RecordFields>(
+        &self,
+        mut writer: Writer<'writer>,
+        fields: R,
+    ) -> fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        writer.write_str(&escape(&text))
+    }
+}
+
+/// Writes control characters as JSON does.
+fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\n' => escaped += "\\n",
+            '\r' => escaped += "\\r",
+            _ if is_control(character) => escaped += &format!("\\u{:04x}", u32::from(character)),
+            _ => escaped.push(character),
         }
     }
-    if cut < body.len() {
-        line.extend_from_slice(b" ...");
+    escaped
+}
+
+fn one_line(event: &[u8], format: LogFormat) -> Vec<u8> {
+    let body = event.strip_suffix(b"\n").unwrap_or(event);
+    match format {
+        LogFormat::Text if body.len() > TEXT_LINE_LEN_MAX => {
+            [&body[..TEXT_LINE_LEN_MAX], b" ...\n"].concat()
+        }
+        LogFormat::Text => [body, b"\n"].concat(),
+        // A truncated line would be invalid, so the code that logs a field bounds it.
+        LogFormat::Json => (escape(&String::from_utf8_lossy(body)) + "\n").into_bytes(),
     }
-    line.push(b'\n');
-    line
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const HOSTILE: &str = "a\n\r\u{1b}[2J\u{9b}\u{202e}é";
+
     #[test]
-    fn event_is_one_bounded_line() {
-        assert_eq!(one_line(b"a\nb\r\n", 99), b"a\\nb\\r\n");
-        assert_eq!(one_line(b"plain\n", 99), b"plain\n");
-        let long = one_line(&[b'x'; 2 * TEXT_LINE_LEN_MAX], TEXT_LINE_LEN_MAX);
+    fn text_has_only_printable_fields() {
+        let file = Arc::new(tempfile::NamedTempFile::new().expect("a file"));
+        let writer = Arc::new(file.reopen().expect("the file"));
+        let log = tracing_subscriber::fmt().fmt_fields(EscapedFields).with_writer(writer);
+        waxwing_runtime::log::tracing::subscriber::with_default(
+            log.with_ansi(false).finish(),
+            || {
+                waxwing_runtime::log::warn!(topic = %HOSTILE, "dropped {HOSTILE}");
+            },
+        );
+        let line = io::read_to_string(file.as_file()).expect("a line");
+        assert!(line.ends_with(" topic=a\\n\\r\\u001b[2J\\u009b\\u202eé\n"), "{line:?}");
+        assert_eq!(line.matches(is_control).count(), 1, "{line:?}");
+    }
+
+    #[test]
+    fn json_keeps_values_without_control_characters() {
+        let event = format!("{}\n", serde_json::json!({ "topic": HOSTILE }));
+        let line = String::from_utf8(one_line(event.as_bytes(), LogFormat::Json)).expect("text");
+        assert_eq!(line.matches(is_control).count(), 1, "{line:?}");
+        let read: serde_json::Value = serde_json::from_str(&line).expect("JSON");
+        assert_eq!(read["topic"], HOSTILE);
+    }
+
+    #[test]
+    fn long_text_is_truncated() {
+        assert_eq!(one_line(b"plain\n", LogFormat::Text), b"plain\n");
+        let long = one_line(&[b'x'; 2 * TEXT_LINE_LEN_MAX], LogFormat::Text);
         assert_eq!(long.len(), TEXT_LINE_LEN_MAX + 5);
     }
 
