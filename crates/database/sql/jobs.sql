@@ -162,8 +162,9 @@ BEGIN
       RETURN q;
     END IF;
     INSERT INTO waxwing.queues
-      (namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pull)
-    SELECT in_namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pull
+      (namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pauses, pull)
+    SELECT in_namespace, name, concurrency, group_limit, rate, timeout, attempts, calls, paused, pauses,
+      pull
     FROM waxwing._settings(in_namespace, queue) WHERE name IS NOT NULL
     ON CONFLICT DO NOTHING;
     INSERT INTO waxwing.queues (namespace, name, attempts)

@@ -66,6 +66,40 @@ BEGIN
   RETURN CASE WHEN s->name IS NULL THEN old ELSE (s->>name)::float8 END;
 END $$;
 
+-- Adds or lifts a pause in the queues that match. The resume of a namespace or template also lifts
+-- the wider pauses there, but no narrower one. That of the app lifts only its own.
+CREATE OR REPLACE FUNCTION waxwing._pause(in_namespace text, queue text, pause text, is_on boolean)
+RETURNS void LANGUAGE sql AS $$
+  UPDATE waxwing.queues SET (pauses, paused) = (
+    SELECT coalesce(array_agg(p), '{}'), count(p) > 0 FROM (
+      SELECT unnest(pauses) UNION SELECT pause) all_pauses (p)
+    WHERE is_on OR p <> '(app)' AND (pause = '(app)' OR NOT waxwing._matches(pause, p)))
+  WHERE name = queue AND waxwing._matches(namespace, in_namespace)
+$$;
+
+-- Pauses or resumes a queue in all namespaces of the app, also in future ones. Returns these, and
+-- the namespaces and templates among them that have a pause of their own.
+CREATE OR REPLACE FUNCTION waxwing.queue_pause(queue text, is_on text)
+RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  patterns text[] := (SELECT app_namespaces FROM waxwing.meta);
+  pattern text;
+BEGIN
+  PERFORM waxwing._check_name('queue', regexp_replace(queue, '^_state:', 'x'));
+  FOREACH pattern IN ARRAY patterns LOOP
+    PERFORM waxwing._lock_queue(pattern, queue);
+    PERFORM waxwing._pause(pattern, queue, '(app)', is_on::boolean);
+    PERFORM waxwing._audit(pattern, 'queue_set',
+      json_build_object('queue', queue, 'settings', json_build_object('paused', is_on::boolean)));
+  END LOOP;
+  PERFORM waxwing._wake('jobs');
+  RETURN json_build_object('namespaces', patterns, 'other_pauses', array(
+    SELECT DISTINCT p FROM waxwing.queues q, unnest(q.pauses) p
+    WHERE q.name = queue AND p <> '(app)'
+      AND EXISTS (SELECT FROM unnest(patterns) own WHERE waxwing._matches(q.namespace, own))
+    ORDER BY p));
+END $$;
+
 -- Changes the listed settings. A template also changes the queues that match it.
 CREATE OR REPLACE FUNCTION waxwing.queue_set(in_namespace text, queue text, settings text)
 RETURNS json LANGUAGE plpgsql AS $$
@@ -86,9 +120,11 @@ BEGIN
     attempts = coalesce(waxwing._setting(s, 'attempts', attempts, 1, 1000),
       waxwing._attempts(queue)),
     calls = waxwing._setting(s, 'calls', calls, 1, 100),
-    paused = CASE WHEN s->'paused' IS NULL THEN paused ELSE (s->>'paused')::boolean IS TRUE END,
     pull = CASE WHEN s->'pull' IS NULL THEN pull ELSE (s->>'pull')::boolean IS TRUE END
   WHERE name = queue AND waxwing._matches(namespace, in_namespace);
+  IF s->'paused' IS NOT NULL THEN
+    PERFORM waxwing._pause(in_namespace, queue, in_namespace, (s->>'paused')::boolean IS TRUE);
+  END IF;
   PERFORM waxwing._wake('jobs');
   PERFORM waxwing._audit(in_namespace, 'queue_set',
     json_build_object('queue', queue, 'settings', s));
@@ -256,6 +292,9 @@ DECLARE
   entry json;
   entry_namespace text;
 BEGIN
+  UPDATE waxwing.meta SET app_namespaces = array(SELECT json_array_elements_text(namespaces::json))
+  WHERE EXISTS (SELECT FROM json_array_elements_text(namespaces::json) n
+    WHERE waxwing._matches(meta.namespace, n));
   PERFORM waxwing.queue_set(n, q->>'name', ('{"concurrency": null, "group_limit": null,
     "rate": null, "timeout": null, "attempts": null, "calls": null, "pull": null}' || q)::text)
   FROM json_array_elements_text(namespaces::json) n, jsonb_array_elements(queues::jsonb) q;
@@ -290,13 +329,31 @@ BEGIN
   END IF;
 END $$;
 
--- Lets a role use these namespaces, and no others.
+-- Lets a role use these namespaces, and no others. Fails if a table of the role would continue to
+-- publish into a namespace that the role loses.
 CREATE OR REPLACE FUNCTION waxwing.allow(grantee text, patterns text)
 RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  lost record;
 BEGIN
   PERFORM waxwing._check_role(grantee);
   PERFORM waxwing._check_name('namespace', replace(p, '*', 'x'))
   FROM json_array_elements_text(patterns::json) p;
+  SELECT w.relation, w.namespace INTO lost FROM (
+    SELECT relation, namespace FROM waxwing.watches
+    UNION SELECT relation, namespace FROM waxwing.role_watches) w
+  JOIN pg_class c ON c.oid = w.relation, regexp_replace(w.namespace, '\{[^{}]*\}', '*', 'g') used
+  WHERE pg_has_role(grantee, c.relowner, 'USAGE')
+    AND EXISTS (SELECT FROM waxwing.grants g, unnest(g.namespaces) p
+      WHERE g.role = grantee AND waxwing._matches(used, p))
+    AND NOT EXISTS (SELECT FROM json_array_elements_text(patterns::json) p
+      WHERE waxwing._matches(used, p))
+  LIMIT 1;
+  IF FOUND THEN
+    PERFORM waxwing._refuse(409,
+      format('the table %s of the role %I publishes into %s', lost.relation, grantee, lost.namespace),
+      'end this watch first with waxwing.unwatch, or keep the namespace in the grant');
+  END IF;
   INSERT INTO waxwing.grants VALUES (grantee, array(SELECT json_array_elements_text(patterns::json)))
   ON CONFLICT (role) DO UPDATE SET namespaces = excluded.namespaces;
   EXECUTE format('GRANT USAGE ON SCHEMA waxwing TO %I', grantee);

@@ -1,4 +1,4 @@
--- Version 5 of the schema: the tables, and the checks that all functions share.
+-- Version 6 of the schema: the tables, and the checks that all functions share.
 --
 -- Invariants:
 --
@@ -63,8 +63,10 @@ BEGIN
       HINT = 'upgrade all nodes to 0.4.0 first, or stop them and wait 5 seconds';
   END IF;
 END $$;
-INSERT INTO waxwing.meta (version, lowest) VALUES (5, 4)
-ON CONFLICT (one) DO UPDATE SET version = 5, lowest = 4;
+INSERT INTO waxwing.meta (version, lowest) VALUES (6, 4)
+ON CONFLICT (one) DO UPDATE SET version = 6, lowest = 4;
+-- The namespaces and templates of the app that has the default namespace.
+ALTER TABLE waxwing.meta ADD COLUMN IF NOT EXISTS app_namespaces text[] NOT NULL DEFAULT '{*}';
 
 CREATE TABLE IF NOT EXISTS waxwing.grants (role name PRIMARY KEY, namespaces text[] NOT NULL);
 
@@ -85,6 +87,14 @@ CREATE TABLE IF NOT EXISTS waxwing.queues (
   last_group text COLLATE "C" NOT NULL DEFAULT '',
   PRIMARY KEY (namespace, name)
 ) WITH (fillfactor = 20);
+-- The namespaces and templates that a pause has named, and `(app)` for a pause of the app. `paused`
+-- is true while there are any.
+ALTER TABLE waxwing.queues ADD COLUMN IF NOT EXISTS pauses text[] NOT NULL DEFAULT '{}';
+UPDATE waxwing.queues q SET pauses = ARRAY[(
+  SELECT t.namespace FROM waxwing.queues t WHERE t.name = q.name AND t.paused
+    AND q.namespace LIKE replace(replace(t.namespace, '_', '\_'), '*', '%')
+  ORDER BY t.namespace = q.namespace, length(t.namespace) LIMIT 1)]
+WHERE paused AND pauses = '{}';
 CREATE INDEX IF NOT EXISTS queues_templates ON waxwing.queues (name) WHERE namespace LIKE '%*%';
 
 CREATE SEQUENCE IF NOT EXISTS waxwing.turns;

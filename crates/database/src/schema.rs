@@ -10,7 +10,7 @@ use tokio_postgres::error::SqlState;
 
 use crate::{Database, DatabaseError};
 
-pub(crate) const VERSION: i32 = 5;
+pub(crate) const VERSION: i32 = 6;
 const FILES: &[&str] = &[
     include_str!("../sql/schema.sql"),
     include_str!("../sql/binding.sql"),

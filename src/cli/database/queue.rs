@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use serde::Deserialize;
 use serde_json::{Map, Value};
+use waxwing_database::Database;
 use waxwing_rights::apps::parse_job_rate;
 
 use super::rows::{Row, print_json, print_list};
-use super::{Source, filter, namespace};
+use super::{Source, filter, namespace, read_answer};
 use crate::cli::globals::duration;
 use crate::cli::members::seconds;
-use crate::cli::output::{Mark, age, thousands};
+use crate::cli::output::{Mark, age, print_notice, thousands};
 use crate::cli::{Globals, Usage};
 
 /// The database counts the jobs of a status up to this number.
@@ -61,10 +63,10 @@ struct SetArgs {
     /// The most jobs in one request to the handler, up to 100. Default: that of the rule.
     #[arg(long, value_name = "N", value_parser = count)]
     calls: Option<Value>,
-    /// Start no more jobs. Running jobs continue.
+    /// Start no more jobs, without -n in all namespaces of the app. Running jobs continue.
     #[arg(long, conflicts_with = "resume")]
     pause: bool,
-    /// Start jobs again.
+    /// Start jobs again. Without -n, a tenant that you have paused with -n stays paused.
     #[arg(long)]
     resume: bool,
     /// Call no handler: workers take the jobs.
@@ -112,7 +114,12 @@ impl QueueArgs {
             Some(pattern) => pattern.clone(),
             None => namespace(&database, globals).await?,
         };
-        let settings = Value::Object(args.settings()).to_string();
+        let mut settings = args.settings();
+        let is_for_app = args.namespaces.is_none() && globals.namespace.is_none();
+        if is_for_app && settings.remove("paused").is_some() {
+            pause_app(&database, args, globals).await?;
+        }
+        let settings = Value::Object(settings).to_string();
         let arguments = [namespace.as_str(), &args.queue, &settings].map(Some);
         let queue = database.json("queue_set", &arguments).await?;
         if globals.wants_json() {
@@ -121,6 +128,28 @@ impl QueueArgs {
             print(&format!("[{queue}]"), globals)
         }
     }
+}
+
+/// Pauses or resumes the queue for all tenants, and reports which namespaces that covers.
+async fn pause_app(database: &Database, args: &SetArgs, globals: &Globals) -> anyhow::Result<()> {
+    #[derive(Deserialize)]
+    struct Covered {
+        namespaces: Vec<String>,
+        other_pauses: Vec<String>,
+    }
+    let (queue, is_on) = (args.queue.as_str(), args.pause.to_string());
+    let answer = database.json("queue_pause", &[Some(queue), Some(&is_on)]).await?;
+    let Covered { namespaces, other_pauses } = read_answer(&answer)?;
+    let done = if args.pause { "paused" } else { "resumed" };
+    print_notice(globals, &format!("{done} {queue} in the namespaces {}", namespaces.join(", ")));
+    if args.resume && !other_pauses.is_empty() {
+        let names = other_pauses.join(", ");
+        print_notice(
+            globals,
+            &format!("it stays paused in {names}; to resume it there, add --namespaces PATTERN"),
+        );
+    }
+    Ok(())
 }
 
 fn print(queues: &str, globals: &Globals) -> anyhow::Result<()> {
