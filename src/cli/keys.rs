@@ -20,7 +20,7 @@ use waxwing_runtime::supervise::Clock;
 
 use super::Globals;
 use super::failure::Usage;
-use super::output::{Mark, Table, escape, json, line};
+use super::output::{Mark, Table, escape, json, line, print_notice};
 use super::rights::RightsArgs;
 pub(super) use file::fault_line;
 
@@ -130,6 +130,9 @@ pub(super) async fn run(args: KeyArgs, globals: &Globals) -> anyhow::Result<()> 
             if !allows {
                 let what = "the key would have no rights; add --publish, --subscribe, --presence, --lease, --serve, --observe or --admin";
                 return Err(Usage(what.to_owned()).into());
+            }
+            if args.admin && globals.namespace.is_some() {
+                print_notice(globals, "an admin key manages all namespaces; give it to no tenant");
             }
             let rights = RawRights {
                 observe: args.observe,

@@ -2,7 +2,7 @@
 //!
 //! Invariant: if a part of an answer is invalid, nothing of it has an effect.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer};
@@ -15,6 +15,8 @@ const EFFECTS_MAX: usize = 100;
 /// Longest name of an event, in bytes.
 const EVENT_LEN_MAX: usize = 255;
 
+const MEMBERS: [&str; 4] = ["status", "response", "retry", "effects"];
+const UNCLEAR: &str = r#"to a join has an unknown member, so it needs "ok" or "error" as status"#;
 const EMPTY: &str = "{}";
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -93,9 +95,22 @@ fn with_null<'de, D: Deserializer<'de>>(from: D) -> Result<Option<&'de RawValue>
 /// value of the answer.
 pub(super) fn parse(body: &[u8], calls: &[Call], is_list: bool) -> Result<Vec<Answer>, String> {
     let values = split_answers(body, calls.len(), is_list)?;
-    let read =
-        |(call, value): (&Call, _)| Answer::read(if call.needs_body { value } else { empty() });
+    let read = |(call, value): (&Call, _)| {
+        let answer = Answer::read(if call.needs_body { value } else { empty() })?;
+        if call.kind == "join" && is_unclear(value) {
+            return Err(UNCLEAR.to_owned());
+        }
+        Ok(answer)
+    };
     calls.iter().zip(values).map(read).collect()
+}
+
+/// Whether the handler may have meant a refusal, as with `{"allowed": false}`.
+fn is_unclear(answer: &RawValue) -> bool {
+    let members: BTreeMap<String, &RawValue> =
+        serde_json::from_str(answer.get()).unwrap_or_default();
+    members.get("status").is_none_or(|status| status.get() == "null")
+        && members.keys().any(|name| !MEMBERS.contains(&name.as_str()))
 }
 
 /// One JSON value for each call. A list of calls needs a list of answers with the same length, or
@@ -231,7 +246,7 @@ pub(super) fn ignored_members(body: &[u8]) -> Vec<String> {
     let answers = value.as_array().map_or_else(|| std::slice::from_ref(&value), Vec::as_slice);
     let mut names = BTreeSet::new();
     for answer in answers {
-        names.extend(others(answer, &["status", "response", "retry", "effects"]));
+        names.extend(others(answer, &MEMBERS));
         for effect in answer["effects"].as_array().into_iter().flatten() {
             let known: &[&str] = match effect["type"].as_str() {
                 Some("publish") => &["type", "event", "payload", "topic"],
@@ -328,6 +343,14 @@ mod tests {
             assert!(answer.is_ok && !answer.may_retry, "{body}");
             assert_eq!(answer.response.get(), "{}");
             assert!(answer.messages.is_empty() && answer.effects.is_empty());
+        }
+    }
+
+    #[test]
+    fn unclear_answer_admits_no_client() {
+        for body in [r#"{"allowed":false}"#, r#"{"status":null,"error":"no"}"#] {
+            assert_eq!(one(body).err().as_deref(), Some(super::UNCLEAR), "{body}");
+            assert!(parse(body.as_bytes(), &[call("event")], false).is_ok(), "{body}");
         }
     }
 

@@ -168,6 +168,13 @@ impl Issuers {
         }
         if rights == RawRights::default() {
             rights = Expansion::new(&token.claims).rights(&issuer.rights)?;
+        } else {
+            // No claim lifts a denial of the entry.
+            let denied = Expansion::new(&token.claims).rights(&issuer.rights.denials())?;
+            rights.deny_publish.extend(denied.deny_publish);
+            rights.deny_subscribe.extend(denied.deny_subscribe);
+            rights.deny_presence.extend(denied.deny_presence);
+            rights.deny_lease.extend(denied.deny_lease);
         }
         let rules = rights.rules().map_err(|_| {
             bad_claim("its rights", "have more than 256 patterns, or one that is too long")

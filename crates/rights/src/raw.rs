@@ -68,6 +68,17 @@ impl RawRights {
     pub const DENIALS: [&str; 4] =
         ["deny_publish", "deny_subscribe", "deny_presence", "deny_lease"];
 
+    /// These rights without their permissions.
+    pub(crate) fn denials(&self) -> Self {
+        Self {
+            deny_publish: self.deny_publish.clone(),
+            deny_subscribe: self.deny_subscribe.clone(),
+            deny_presence: self.deny_presence.clone(),
+            deny_lease: self.deny_lease.clone(),
+            ..Self::default()
+        }
+    }
+
     /// All patterns.
     pub fn patterns(&self) -> impl Iterator<Item = &str> {
         let all = [

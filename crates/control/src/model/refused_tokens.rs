@@ -33,8 +33,9 @@ const LISTS_NAME: &str = "waxwing*removals";
 pub(super) const LISTS_TEMPLATE: &str = "waxwing*removals*";
 /// All lists together take at most half of `STATE_BYTES_MAX`.
 const LIST_LEN_MAX: usize = 16 << 10;
-/// The part of a list that one app, or one other namespace, may take, so that it leaves room for others.
-const SHARE_LEN_MAX: usize = 12 << 10;
+/// The parts of a list that one app and one namespace may take, so that each leaves room for others.
+const APP_LEN_MAX: usize = 14 << 10;
+const NAMESPACE_LEN_MAX: usize = 12 << 10;
 
 /// A request to refuse tokens. Members also send it to each other, as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -285,9 +286,15 @@ impl ControlState {
         let field = removal.field();
         let mut list = List::parse(self.field(LISTS_NAME, field))?;
         list.add(removal.stored(), now_s);
-        let own = list.known().filter(|it| it.namespace.as_deref().is_some_and(is_own));
+        let len_of = |is_counted: &dyn Fn(&str) -> bool| {
+            let counted = list.known().filter(|it| it.namespace.as_deref().is_some_and(is_counted));
+            encode(&counted.collect::<Vec<_>>()).len()
+        };
         let value = encode(&list.0);
-        if value.len() > LIST_LEN_MAX || encode(&own.collect::<Vec<_>>()).len() > SHARE_LEN_MAX {
+        if value.len() > LIST_LEN_MAX
+            || len_of(is_own) > APP_LEN_MAX
+            || len_of(&|name| name == removal.namespace) > NAMESPACE_LEN_MAX
+        {
             return Err(ListError::Full);
         }
         let set = self.set_list(LISTS_NAME, field, value, removal);

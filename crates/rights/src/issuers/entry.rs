@@ -33,7 +33,8 @@ pub(super) struct Issuer {
     pub(super) audience: Audience,
     audience_claim: Option<&'static str>,
     namespaces: Vec<String>,
-    /// Rights of tokens that list none themselves. Their patterns can have claims.
+    /// Rights of tokens that list none themselves. The denials apply to all tokens. The patterns can
+    /// have claims.
     pub(super) rights: RawRights,
     /// Paths of the claims that other users see.
     info: Vec<String>,
