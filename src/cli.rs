@@ -32,6 +32,7 @@ mod namespaces;
 mod new;
 mod operate;
 pub mod output;
+mod own_folder;
 mod presence;
 mod publish;
 mod reload;

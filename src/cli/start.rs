@@ -3,7 +3,7 @@
 mod platform;
 
 use anyhow::Context as _;
-use waxwing_config::{Config, Loaded, LogFormat};
+use waxwing_config::{Config, Loaded, LogFormat, OWN_FOLDER};
 use waxwing_node::telemetry::QueuedLines;
 use waxwing_node::{Node, ReloadSignal, Signals, memory, telemetry};
 use waxwing_runtime::log;
@@ -12,7 +12,7 @@ use waxwing_runtime::supervise::descriptors::{Descriptors, raise_file_limit};
 use super::dev::open;
 use super::settings::SettingArgs;
 use super::signals::OwnHandlers;
-use super::{NOT_OPTIMIZED, failure};
+use super::{NOT_OPTIMIZED, failure, own_folder};
 
 #[derive(Debug, clap::Args)]
 #[command(
@@ -66,6 +66,9 @@ async fn run_node(args: &StartArgs, queued: &mut Option<QueuedLines>) -> anyhow:
         log::warn!("{warning}");
     }
     if let Some(dir) = &config.node.data_dir {
+        if let Some(folder) = dir.parent().filter(|folder| folder.ends_with(OWN_FOLDER)) {
+            own_folder::create(folder)?;
+        }
         let made = std::fs::create_dir(dir).or_else(|error| match error.kind() {
             std::io::ErrorKind::AlreadyExists => Ok(()),
             _ => Err(error),

@@ -175,6 +175,30 @@ impl Control for ControlService {
     }
 }
 
+/// Returns the context if the caller may change or copy the state of the cluster.
+fn require_admin<'a, T>(
+    deps: &GrpcDeps,
+    request: &'a Request<T>,
+) -> Result<&'a RequestContext, Status> {
+    check_keys(deps)?;
+    RequestContext::require_admin(request)
+}
+
+/// Fails on a node without keys if a member requires them. Any client of this node could otherwise
+/// give itself rights on that member.
+fn check_keys(deps: &GrpcDeps) -> Result<(), Status> {
+    match deps.membership.members().requiring_keys() {
+        Some(member) if !deps.broker.authenticator().requires_auth() => {
+            let what = format!(
+                "node {} requires access keys, and this node checks none; send the request with a key to {}",
+                member.name, member.addresses.grpc
+            );
+            Err(status(Code::PermissionDenied, "keys_required", what))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The caller's name for the audit.
 pub(crate) fn author<T>(request: &Request<T>) -> String {
     let known = RequestContext::of(request).ok().and_then(|context| context.auth().principal());

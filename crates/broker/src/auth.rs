@@ -130,6 +130,11 @@ impl Authenticator {
         self.keys().is_some()
     }
 
+    /// Whether the node has an app or another issuer of tokens, so that its clients can be users.
+    pub fn accepts_tokens(&self) -> bool {
+        self.keys().is_some_and(|access| access.read().issuers() > 0)
+    }
+
     /// Why the node refuses the namespaces that may have rules in the cluster, if it does.
     pub fn missing_rules(&self) -> Option<MissingRules> {
         *self.0.missing_rules.read()

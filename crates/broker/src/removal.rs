@@ -4,7 +4,10 @@
 //!    no right there (`auth::removed`), and ends the clients that have such a right.
 //! 2. Each node confirms that it has done both. Other instances do so through the database.
 //!
-//! Invariant: a node confirms a removal only after it has closed the mailboxes of these clients.
+//! Invariants:
+//!
+//! - A node confirms a removal only after it has closed the mailboxes of these clients.
+//! - A cluster that would forget a removal at a restart refuses it.
 
 mod error;
 
@@ -78,6 +81,10 @@ impl Broker {
             let removal = self.removal(auth, request)?;
             let RemovalDeps { control, links } =
                 shared.removals.get().ok_or(BrokerError::Draining)?;
+            let lasts = control.is_durable() || shared.other_instances.get().is_some();
+            if !lasts && self.authenticator().requires_auth() {
+                return Err(RemoveError::not_durable());
+            }
             let policy = self.authenticator().policy();
             let app = policy.as_ref().and_then(|policy| policy.app_of(&removal.namespace));
             let is_own =

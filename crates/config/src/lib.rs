@@ -45,6 +45,9 @@ use waxwing_rights::derive::ClusterSecret;
 use waxwing_runtime::tls::Material;
 pub use web::WebConfig;
 
+/// The folder in an application's project in which Waxwing keeps data.
+pub const OWN_FOLDER: &str = ".waxwing";
+
 #[derive(Debug, Clone)]
 pub struct Config {
     pub node: NodeConfig,

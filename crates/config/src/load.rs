@@ -79,6 +79,7 @@ pub(super) fn text_is_valid(text: &str) -> bool {
 pub(super) fn load(sources: Sources, host: &Host) -> Result<Loaded, Faults> {
     let mut loading = read(&sources, host);
     loading.data_dir();
+    loading.default_data_dir();
     loading.finish(sources)
 }
 

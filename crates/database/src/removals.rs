@@ -82,7 +82,7 @@ async fn store(database: &Database, removals: &[Removal]) -> Result<i64, Databas
 pub(crate) async fn share(dispatcher: &Dispatcher, removal: &Removal) -> Vec<String> {
     let shared = &dispatcher.0;
     let mut unconfirmed = shared.instances.view.lock().others.clone();
-    if !shared.deps.control.members().iter().any(|member| member.durable) {
+    if !shared.deps.control.is_durable() {
         unconfirmed.push(DATABASE.to_owned());
     }
     let confirming = async {

@@ -48,7 +48,7 @@ use super::log_level::LogLevels;
 use super::members_file::MembersFile;
 use super::memory::watch::limit_unsent;
 use super::ports::{Bound, Ports};
-use super::rules::RulesGuard;
+use super::rules::{RulesGuard, without_keys};
 use super::{Environment, Node, NodeHandle, Parts, issuer_keys, load, notices, readiness};
 use crate::telemetry::LogLevel;
 
@@ -279,6 +279,9 @@ pub(super) async fn start(
     if broker.authenticator().requires_auth() {
         let guard = Arc::new(RulesGuard::new(parts.clone()));
         supervisor.spawn_restarting(Task::ControlRules, move || guard.clone().run());
+    } else if !parts.config.security.allow_anonymous {
+        let parts = parts.clone();
+        supervisor.spawn_restarting(Task::ControlRules, move || without_keys::run(parts.clone()));
     }
     supervisor.spawn(Task::LinkAcceptor, links.run(links_listener, shutdown.clone()));
     let deps = GrpcDeps {

@@ -46,12 +46,14 @@ pub(super) fn started(parts: &Parts) {
             "the access file has no key and no issuer, so it admits no client; create a key: waxwing key create --file FILE"
         );
     }
-    let has_users = parts.broker.authenticator().report().issuers > 0;
-    if config.node.data_dir.is_none() && parts.dispatcher.is_none() && has_users {
+    let has_users = parts.broker.authenticator().accepts_tokens();
+    if let Some(dir) = &config.node.data_dir {
+        log::info!(path = %dir.display(), "the data directory");
+    } else if parts.dispatcher.is_none() && has_users {
         log::warn!(
-            "this node forgets the removals of users when it stops; set node.data_dir or database.url"
+            "removing a user fails unless a member has a data directory; set node.data_dir or database.url"
         );
-    } else if config.node.data_dir.is_none() {
+    } else {
         log::info!("no data directory: the incarnation and the Raft state are kept in memory only");
     }
 }

@@ -252,16 +252,15 @@ async fn until_rules_known(parts: &Parts) {
     }
 }
 
-/// The node of an application waits without a limit if only the database can have the removals.
+/// A node that accepts tokens waits without a limit if only the database can have the removals.
 async fn until_removals_read(parts: &Parts) {
-    let Parts { broker, clock, config, membership, .. } = parts;
-    let has_disk = config.node.data_dir.is_some() && !config.node.platform;
-    let is_optional = has_disk || config.security.app_file.is_none();
+    let Parts { broker, clock, config, control, .. } = parts;
     let began = clock.now();
     while broker.authenticator().awaits_removals() {
-        let has_peer = membership.members().live_peers().any(|it| it.state == MemberState::Ready);
+        let has_disk = control.is_durable() && !config.node.platform;
+        let is_optional = has_disk || !broker.authenticator().accepts_tokens();
         let has_failed = parts.dispatcher.as_ref().is_some_and(|it| it.report().error.is_some());
-        if (is_optional || has_peer) && (has_failed || clock.now() - began >= REMOVALS_TIME_MAX) {
+        if is_optional && (has_failed || clock.now() - began >= REMOVALS_TIME_MAX) {
             log::warn!("this node may lack removals of users until it can read the database");
             broker.authenticator().set_awaits_removals(false);
         }

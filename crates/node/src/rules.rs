@@ -1,13 +1,15 @@
 //! Keeps a node that requires keys closed while it may lack topic rules of the cluster.
 //! `knowledge` decides, and the broker refuses the clients.
 //!
-//! A node with an application's file also refuses all users meanwhile, because it may lack their
-//! removal. After a restart, it first catches up with the Raft group.
+//! A node that accepts tokens also refuses all users meanwhile, because it may lack their removal.
+//! After a restart, it first catches up with the Raft group. `without_keys` closes a node that
+//! requires no keys.
 //!
 //! Invariant: the node opens only after the broker has the rules of the state that opened it.
 
 mod knowledge;
 mod no_group;
+pub(super) mod without_keys;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,7 +42,7 @@ impl RulesGuard {
     pub(super) fn new(parts: Arc<Parts>) -> Self {
         let no_group = Mutex::new(NoGroupFile::open(parts.config.node.data_dir.as_deref()));
         let has_group = parts.control.report().group.is_some();
-        let is_behind = AtomicBool::new(has_group && parts.config.security.app_file.is_some());
+        let is_behind = AtomicBool::new(has_group && parts.broker.authenticator().accepts_tokens());
         let guard = Self { parts, knowledge: Mutex::default(), no_group, is_behind };
         guard.check();
         guard
@@ -107,7 +109,7 @@ impl RulesGuard {
         let reason = self.knowledge.lock().update(&seen, self.parts.clock.now());
         let is_behind = self.is_behind.load(Ordering::Relaxed);
         let reason = reason.or(is_behind.then_some(ClosedReason::Starting));
-        let refuses_users = self.parts.config.security.app_file.is_some();
+        let refuses_users = broker.authenticator().accepts_tokens();
         let is_ignored = injected_bugs::is(InjectedBug::OpenWithoutRules) && broker.is_ready();
         let authenticator = broker.authenticator();
         let has_own_rules = authenticator.policy().is_some_and(|it| it.lists_namespaces_by_name());

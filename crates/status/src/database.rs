@@ -260,7 +260,7 @@ pub(super) fn set_gauges(status: &DatabaseStatus) {
 }
 
 pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
-    let Some(database) = &inputs.database else { return all.extend(forgets_removals(inputs)) };
+    let Some(database) = &inputs.database else { return all.extend(refuses_removals(inputs)) };
     if let Some(DatabaseError { code, message, hint }) = &database.error {
         let message = format!("jobs and the outbox fail on this node: {message}");
         all.push(problem(codes::DATABASE_FAILING, code, message, hint.as_str()));
@@ -343,10 +343,10 @@ fn unknown_kind(UnknownKind { namespace, queue, kind }: &UnknownKind) -> Detecte
     DetectedProblem { namespace: namespace.clone(), ..found }
 }
 
-fn forgets_removals(inputs: &StatusInputs) -> Option<DetectedProblem> {
+fn refuses_removals(inputs: &StatusInputs) -> Option<DetectedProblem> {
     let mut stores = inputs.members.iter().filter_map(|member| member.control);
     let has_disk = inputs.control.durable || stores.any(|store| store.durable);
-    let message = "the cluster forgets the removals of users when it restarts, because it has neither a data directory nor a database";
+    let message = "the cluster refuses to remove users, because it has neither a data directory nor a database";
     let hint = "add the setting node.data_dir or database.url, and restart the node";
     (inputs.auth.issuers > 0 && !has_disk)
         .then(|| problem(codes::REMOVALS_NOT_STORED, "", message.to_owned(), hint))

@@ -19,11 +19,13 @@ use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
 use super::app::write_private;
+use waxwing_config::OWN_FOLDER as FOLDER;
+
 use super::{print_notice, random_token};
 use crate::cli::database::URL_FILE;
+use crate::cli::own_folder;
 use crate::postgres::Installation;
 
-const FOLDER: &str = ".waxwing";
 const READY_LINE: &str = "database system is ready to accept connections";
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Includes the recovery after a crash.
@@ -43,7 +45,7 @@ impl Postgres {
     pub(super) async fn start(port: u16) -> anyhow::Result<Self> {
         let newest = Installation::find(None)
             .map_err(|error| anyhow!("{error}\nor name a server with --database URL"))?;
-        let own = create_own_folder().with_context(|| format!("create the folder {FOLDER}"))?;
+        let own = own_folder::create(FOLDER.as_ref())?;
         let log_path = own.join("postgres.log");
         let log = lock_log(&log_path).await?;
         TcpListener::bind((Ipv4Addr::LOCALHOST, port)).with_context(|| {
@@ -113,15 +115,6 @@ impl Postgres {
 }
 
 /// Returns the absolute path.
-fn create_own_folder() -> anyhow::Result<PathBuf> {
-    fs::create_dir_all(FOLDER)?;
-    let own = fs::canonicalize(FOLDER)?;
-    if !own.join(".gitignore").exists() {
-        write_private(&own.join(".gitignore"), "*\n")?;
-    }
-    Ok(own)
-}
-
 /// Opens the log, waits until no other process has its lock, and empties it.
 async fn lock_log(path: &Path) -> anyhow::Result<File> {
     let log = File::options().create(true).append(true).mode(0o600).open(path);

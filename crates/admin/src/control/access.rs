@@ -20,7 +20,7 @@ use waxwing_proto::v1::{
 use waxwing_rights::key::{self, KeyHash, RANDOM_LEN};
 
 use super::convert::{ends_s, key_info, namespace_info, quota_record, rights_record};
-use super::{ControlService, author, proposal_error, refused};
+use super::{ControlService, author, proposal_error, refused, require_admin};
 
 const OF_APP: &str = "this namespace belongs to an app, so it needs no entry in the cluster; set its \
     quota in the application's file, or stop signing its tokens to close it";
@@ -32,7 +32,7 @@ pub(super) async fn create_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<CreateNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
-    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().name)?;
+    require_admin(deps, &request)?.check_namespace(&request.get_ref().name)?;
     let by = author(&request);
     let CreateNamespaceRequest { name, quota } = request.into_inner();
     let quota = quota_record(quota)?;
@@ -45,7 +45,7 @@ pub(super) async fn update_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<UpdateNamespaceRequest>,
 ) -> Result<Response<NamespaceInfo>, Status> {
-    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().name)?;
+    require_admin(deps, &request)?.check_namespace(&request.get_ref().name)?;
     let by = author(&request);
     let UpdateNamespaceRequest { name, quota, revision } = request.into_inner();
     let quota = quota_record(quota)?;
@@ -61,7 +61,7 @@ pub(super) async fn delete_namespace(
     ControlService { deps, .. }: &ControlService,
     request: Request<DeleteNamespaceRequest>,
 ) -> Result<Response<DeleteNamespaceResponse>, Status> {
-    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().name)?;
+    require_admin(deps, &request)?.check_namespace(&request.get_ref().name)?;
     let by = author(&request);
     let DeleteNamespaceRequest { name, contents } = request.into_inner();
     let deletion = Change::DeleteNamespace { name: name.as_str().into(), contents };
@@ -117,7 +117,7 @@ pub(super) async fn create_key(
     ControlService { deps, .. }: &ControlService,
     request: Request<CreateKeyRequest>,
 ) -> Result<Response<CreateKeyResponse>, Status> {
-    let named = RequestContext::require_admin(&request)?.named(&request.get_ref().namespace)?;
+    let named = require_admin(deps, &request)?.named(&request.get_ref().namespace)?;
     let by = author(&request);
     let CreateKeyRequest { note, expires, rights, .. } = request.into_inner();
     let namespace = named.unwrap_or_default().to_string();
@@ -157,7 +157,7 @@ pub(super) async fn revoke_key(
     ControlService { deps, .. }: &ControlService,
     request: Request<RevokeKeyRequest>,
 ) -> Result<Response<RevokeKeyResponse>, Status> {
-    let context = RequestContext::require_admin(&request)?.clone();
+    let context = require_admin(deps, &request)?.clone();
     let by = author(&request);
     let RevokeKeyRequest { id } = request.into_inner();
     deps.control.read(|state| {

@@ -8,13 +8,13 @@ use waxwing_control::model::bounds::NOTE_LEN_MAX;
 use waxwing_control::model::topic_rules::TOPIC_RULES;
 use waxwing_control::model::{Answer, Change, ControlState, Refusal};
 use waxwing_control::service::FormatError;
-use waxwing_grpc::{GrpcDeps, RequestContext, convert::status};
+use waxwing_grpc::{GrpcDeps, convert::status};
 use waxwing_proto::v1::{SetTopicRuleRequest, SetTopicRuleResponse};
-use waxwing_rights::TopicRules;
+use waxwing_rights::{JoinRule, TopicRules};
 
 use super::access::{ONLY_IN_FILE, info_of, other_answer, unknown_namespace};
 use super::convert::requested_rule;
-use super::{ControlService, author, proposal_error, refused};
+use super::{ControlService, author, proposal_error, refused, require_admin};
 
 /// How often a change is repeated because the field has changed meanwhile.
 const TRIES_MAX: usize = 20;
@@ -24,13 +24,22 @@ pub(super) async fn set_topic_rule(
     ControlService { deps, .. }: &ControlService,
     request: Request<SetTopicRuleRequest>,
 ) -> Result<Response<SetTopicRuleResponse>, Status> {
-    RequestContext::require_admin(&request)?.check_namespace(&request.get_ref().namespace)?;
+    require_admin(deps, &request)?.check_namespace(&request.get_ref().namespace)?;
     let by = author(&request);
     let SetTopicRuleRequest { namespace, rule, remove } = request.into_inner();
     let rule = requested_rule(rule)?;
     if !remove && deps.broker.authenticator().is_of_app(&namespace) {
         let what = "the rules of this namespace are in the application's file; add [[app.rule]] to waxwing.app.toml";
         return Err(status(Code::FailedPrecondition, "rules_of_app", what));
+    }
+    let protects = rule.handler.is_some() || rule.join.is_some_and(|it| it != JoinRule::Token);
+    if protects
+        && !remove
+        && deps.broker.authenticator().requires_auth()
+        && !deps.control.is_durable()
+    {
+        let what = "a restart of the nodes would lose this rule, and open its topics; start the nodes with --data-dir DIR, or put the rule into the access file";
+        return Err(status(Code::FailedPrecondition, "no_data_dir", what));
     }
     if rule.history_events.is_some() && !remove {
         deps.control.check_history_events().map_err(|why| {

@@ -18,7 +18,7 @@ use waxwing_proto::v1::{
 use waxwing_runtime::supervise::Task;
 
 use super::convert::{audit_line, member};
-use super::{ControlService, author};
+use super::{ControlService, author, require_admin};
 use crate::ResponseStream;
 
 const PART_LEN: usize = 64 << 10;
@@ -28,7 +28,7 @@ pub(super) async fn init_control(
     ControlService { deps, .. }: &ControlService,
     request: Request<InitControlRequest>,
 ) -> Result<Response<InitControlResponse>, Status> {
-    RequestContext::require_admin(&request)?;
+    require_admin(deps, &request)?;
     let by = author(&request);
     let from_copy = request.into_inner().from_copy;
     let control = deps.control.clone();
@@ -122,7 +122,7 @@ pub(super) async fn backup_control(
     ControlService { deps, bulk }: &ControlService,
     request: Request<BackupControlRequest>,
 ) -> Result<Response<ResponseStream<BackupPart>>, Status> {
-    RequestContext::require_admin(&request)?;
+    require_admin(deps, &request)?;
     let permit = permit(bulk)?;
     if deps.control.read(ControlState::group).is_none() {
         let nothing = "this node has no Raft group yet, so there is nothing to back up";
@@ -150,7 +150,7 @@ pub(super) async fn restore_control(
     ControlService { deps, bulk }: &ControlService,
     request: Request<Streaming<BackupPart>>,
 ) -> Result<Response<RestoreControlResponse>, Status> {
-    RequestContext::require_admin(&request)?;
+    require_admin(deps, &request)?;
     let _permit = permit(bulk)?;
     let by = author(&request);
     let mut stream = request.into_inner();

@@ -60,6 +60,11 @@ pub(super) async fn acquire_lease(
     request: Request<AcquireLeaseRequest>,
 ) -> Result<Response<AcquireLeaseResponse>, Status> {
     let (auth, by) = (lease_auth(&request)?, super::author(&request));
+    let authenticator = deps.broker.authenticator();
+    if !authenticator.requires_auth() {
+        // Each client of such a node passes as an operator, even if the node is closed.
+        authenticator.check_rules_known(&auth).map_err(|error| convert::status_of(&error))?;
+    }
     let began = deps.clock.now();
     let AcquireLeaseRequest { name, ttl, session, owner, note, wait } = request.into_inner();
     let lease = lease_of(&auth, &name)?;

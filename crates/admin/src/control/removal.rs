@@ -9,12 +9,13 @@ use waxwing_proto::v1::{
     DisconnectUserRequest, DisconnectUserResponse, RemoveUserRequest, RemoveUserResponse,
 };
 
-use super::{ControlService, author};
+use super::{ControlService, author, check_keys, require_admin};
 
 pub(super) async fn remove_user(
     ControlService { deps, .. }: &ControlService,
     request: Request<RemoveUserRequest>,
 ) -> Result<Response<RemoveUserResponse>, Status> {
+    check_keys(deps)?;
     let (context, by) = (RequestContext::of(&request)?.clone(), author(&request));
     let unconfirmed = remove(deps, context.auth(), &by, context.namespace(), request.into_inner());
     let mut response = Response::new(RemoveUserResponse { unconfirmed: unconfirmed.await? });
@@ -29,7 +30,7 @@ pub(super) async fn disconnect_user(
     ControlService { deps, .. }: &ControlService,
     request: Request<DisconnectUserRequest>,
 ) -> Result<Response<DisconnectUserResponse>, Status> {
-    let (context, by) = (RequestContext::require_admin(&request)?.clone(), author(&request));
+    let (context, by) = (require_admin(deps, &request)?.clone(), author(&request));
     let DisconnectUserRequest { namespace, user, refuse_for } = request.into_inner();
     let namespace = context.named(&namespace)?.unwrap_or_default();
     let request = RemoveUserRequest { user, topic: None, refuse_for };

@@ -30,7 +30,7 @@ impl Authenticator {
     }
 
     /// Refuses a client if the node may lack the rules of its namespace, or its user's removal.
-    pub(crate) fn check_rules_known(&self, auth: &AuthContext) -> Result<(), BrokerError> {
+    pub fn check_rules_known(&self, auth: &AuthContext) -> Result<(), BrokerError> {
         self.check_open(self.missing_rules(), auth)
     }
 

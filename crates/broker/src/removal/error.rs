@@ -30,6 +30,16 @@ impl RemoveError {
     pub(super) const fn bad_user(message: String) -> Self {
         Self::Failed { kind: RemoveFailure::Invalid, code: "bad_user", message, hint: "" }
     }
+
+    pub(super) fn not_durable() -> Self {
+        Self::Failed {
+            kind: RemoveFailure::Precondition,
+            code: "no_data_dir",
+            message: "the user is not removed, because a restart of the nodes would undo that"
+                .to_owned(),
+            hint: "start the nodes with --data-dir DIR, or with a database",
+        }
+    }
 }
 
 impl From<BrokerError> for RemoveError {

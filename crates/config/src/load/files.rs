@@ -16,7 +16,7 @@ use crate::secrets::{self, reason};
 use crate::text::MARK_BYTES;
 use crate::unknown::{REDIS_PASSWORD_VARIABLE, SECRET_VARIABLE};
 use crate::web::host_and_port;
-use crate::{Config, Secret, TlsConfig};
+use crate::{Config, OWN_FOLDER, Secret, TlsConfig};
 
 impl Loading {
     pub(super) fn secrets(&mut self, env: &[(String, OsString)]) {
@@ -211,6 +211,24 @@ impl Loading {
     fn web_fault(&mut self, name: &str, what: impl Into<String>) {
         let origin = self.origins.of("web", name).clone();
         self.faults.add(&origin, &format!("web.{name}"), what);
+    }
+
+    /// Gives a node with users a place for their removals: a folder beside the application's file.
+    /// The node gets none if it has a database, or if it can't write there.
+    pub(super) fn default_data_dir(&mut self) {
+        let Config { node, cluster, database, security, .. } = &mut self.config;
+        let has_database = database.url.is_some() || database.url_file.is_some();
+        if has_database || *self.origins.of("node", "data_dir") != Origin::Default {
+            return;
+        }
+        let Some(file) = security.app_file.as_ref() else { return };
+        let Ok(file) = std::path::absolute(file) else { return };
+        let dir =
+            file.with_file_name(OWN_FOLDER).join(format!("data-{}-{}", cluster.name, node.name));
+        let existing = dir.ancestors().find(|path| path.exists());
+        let can_write = existing.is_some_and(|path| path.is_dir() && check_writable(path).is_ok());
+        // A directory that exists has removals, so the node must fail if it can't use them.
+        node.data_dir = (can_write || dir.exists()).then_some(dir);
     }
 
     /// Checks the data directory. The node creates a missing one at its start, if the parent

@@ -1,12 +1,13 @@
 //! Loads the configuration again, for settings that change while the node runs.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use waxwing_rights::AccessPolicy;
 
 use super::{Loaded, Loading};
 use crate::keys::{self, KEYS};
-use crate::{Config, Faults, Host, Limits, Secret, TlsConfig, WebConfig};
+use crate::{Config, Faults, Host, Limits, OWN_FOLDER, Origin, Secret, TlsConfig, WebConfig};
 
 /// The settings that a reload applies. All others need a restart.
 #[derive(Debug, Clone)]
@@ -48,6 +49,12 @@ impl Config {
         // A data directory that hangs must not delay the revocation of a key.
         let loading = super::read(&self.sources, &Host::detect());
         let Loaded { config: mut new, origins, .. } = loading.finish(self.sources.clone())?;
+        let has_own_folder =
+            |dir: &PathBuf| dir.parent().is_some_and(|it| it.ends_with(OWN_FOLDER));
+        if *origins.of("node", "data_dir") == Origin::Default {
+            // Only the start chooses the default.
+            new.node.data_dir = self.node.data_dir.clone().filter(has_own_folder);
+        }
         if new.cluster.expect_file.is_some() {
             // The node follows that file by itself.
             new.cluster.expect = self.cluster.expect;

@@ -178,6 +178,11 @@ impl ControlHandle {
         views.sort_by(|a, b| (a.role, &a.name).cmp(&(b.role, &b.name)));
         views
     }
+
+    /// Whether a member has a data directory, so that the state survives a restart of all nodes.
+    pub fn is_durable(&self) -> bool {
+        self.report().durable || self.members().iter().any(|member| member.durable)
+    }
 }
 
 impl ClusterKeys for ControlHandle {

@@ -10,7 +10,11 @@ use crate::inputs::StatusInputs;
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     if let Some(missing) = inputs.auth.missing_rules {
         let effect = match inputs.node.app_file {
+            _ if !inputs.auth.requires_auth => "it refuses all clients",
             Some(_) => "it refuses the tokens of users",
+            None if missing.refuses_users => {
+                "it refuses users, and the clients of namespaces that its access file does not name"
+            }
             None => "it refuses the clients of namespaces that its access file does not name",
         };
         let message = format!("{}; {effect}", missing.why);
