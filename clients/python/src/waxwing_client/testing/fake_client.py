@@ -98,7 +98,7 @@ class FakeClient(AsyncResource):
         self, topic: str, handler: RequestHandler, *, group: str = "default", concurrency: int = 64
     ) -> FakeService:
         check_service(handler, group, concurrency)
-        service = FakeService(self._memory, self._namespace, topic, handler, group, concurrency)
+        service = FakeService(self._memory, topic, handler, group, concurrency, self._namespace)
         self._streams.append(service)
         return service
 
@@ -215,11 +215,11 @@ class FakeService(FakeEvents):
     def __init__(
         self,
         memory: Memory,
-        namespace: str | None,
         topic: str,
         handler: RequestHandler,
         group: str,
         concurrency: int,
+        namespace: str | None = None,
     ) -> None:
         super().__init__(memory, (topic,), (), None, group)
         self._namespace, self._handler, self._concurrency = namespace, handler, concurrency
