@@ -1,11 +1,8 @@
 // Work in the background. A worker runs a job until it succeeds, so it may run twice.
-import { followTenant, Routes } from 'waxwing-client';
+import { Routes } from 'waxwing-client';
 import { writeAnswer } from './answers.js';
 import { changeCards } from './board.js';
 import { buildReport } from './report.js';
-
-// In a job or a live part, calls without a namespace use that of its team.
-followTenant();
 
 /** Adds a card for a new member. */
 export function welcome({ team, user }) {
