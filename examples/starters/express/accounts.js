@@ -4,7 +4,7 @@ import { randomUUID, scrypt, timingSafeEqual } from 'node:crypto';
 import { promisify } from 'node:util';
 import { Router } from 'express';
 import { html, http } from 'waxwing-client';
-import { sql, teamsOf } from './db.js';
+import { sql, teamsOf, together } from './db.js';
 import { fail, field, form, panel } from './views.js';
 
 export const SESSION_MS = 14 * 24 * 60 * 60 * 1000;
@@ -37,17 +37,47 @@ export function requireLogin(req, res, next) {
   else res.redirect(`/login?next=${encodeURIComponent(req.method === 'GET' ? req.path : '/')}`);
 }
 
-/** Ends the user's parts in these namespaces. End the access first, or pages get new tokens. */
-export async function disconnect(res, user, namespaces, nextPage) {
-  const remove = (namespace) => waxwing.remove(user.id, undefined, { namespace });
+/**
+ * Runs a statement that ends a user's access, and ends the user's open parts in these namespaces.
+ * The removals commit with the statement, and stay in the database until all nodes confirm them.
+ */
+export async function endAccess(user, namespaces, statement) {
+  const [now, removals] = [Date.now(), []];
+  await together(async (sql) => {
+    for (const namespace of namespaces) {
+      // `repeatRemovals` leaves 5 seconds to this request.
+      removals.push(...await sql`
+        INSERT INTO removals (owner, namespace, created, due)
+        VALUES (${user.id}, ${namespace}, ${now}, ${now + 5000}) RETURNING *`);
+    }
+    await statement(sql);
+  });
+  await Promise.all(removals.map(sendRemoval));
+}
+
+export async function repeatRemovals() {
+  const due = await sql`SELECT * FROM removals WHERE due <= ${Date.now()} ORDER BY due LIMIT 20`;
+  await Promise.all(due.map(sendRemoval));
+}
+
+async function sendRemoval({ id, owner, namespace, created }) {
+  let pause = 0;
   try {
-    const unconfirmed = (await Promise.all(namespaces.map(remove))).flat();
-    if (unconfirmed.length > 0) console.warn('These nodes apply a removal later:', unconfirmed);
-    res.redirect(nextPage);
+    const nodes = await waxwing.remove(owner, undefined, { namespace });
+    if (nodes.length === 0) return await sql`DELETE FROM removals WHERE id = ${id}`;
+    console.warn(`${nodes} have not confirmed the removal of user ${owner} from ${namespace}`);
+    // Each removal makes the user's newer pages reconnect, so the pauses double.
+    pause = 10_000 + Date.now() - Number(created);
   } catch (error) {
-    console.error(error);
-    fail(res, 503, 'Close your other windows', 'You have left, but open boards can stay live.');
+    console.error(`the removal of user ${owner} from ${namespace} waits: ${error.message}`);
   }
+  await sql`UPDATE removals SET due = ${Date.now() + pause} WHERE id = ${id}`;
+}
+
+async function logOut({ user, session }) {
+  // Parts without a namespace are in 'default'. Add each further namespace that you use.
+  const namespaces = ['default', ...(await teamsOf(user.id)).map(namespaceOf)];
+  await endAccess(user, namespaces, (sql) => sql`DELETE FROM sessions WHERE id = ${session.id}`);
 }
 
 /** Where to go after the login. Only plain paths count, so a link can't lead to another site. */
@@ -68,7 +98,8 @@ function showForm(req, res, isNew, error = '') {
 }
 
 async function logIn(req, res, user) {
-  await sql`DELETE FROM sessions WHERE id = ${req.session.id} OR expires < ${Date.now()}`;
+  if (req.user) await logOut(req);
+  await sql`DELETE FROM sessions WHERE expires < ${Date.now()}`;
   req.session = { id: randomUUID(), csrf: randomUUID() };
   const expires = Date.now() + SESSION_MS;
   await sql`INSERT INTO sessions VALUES (${req.session.id}, ${user.id}, ${expires})`;
@@ -98,10 +129,6 @@ accounts.post('/login', async (req, res) => {
 });
 
 accounts.post('/logout', requireLogin, async (req, res) => {
-  await sql`DELETE FROM sessions WHERE id = ${req.session.id}`;
-  const { user } = req;
-  req.user = undefined;
-  // Parts without a namespace are in 'default'. Add each further namespace that you use.
-  const namespaces = ['default', ...(await teamsOf(user.id)).map(namespaceOf)];
-  await disconnect(res, user, namespaces, '/login');
+  await logOut(req);
+  res.redirect('/login');
 });

@@ -1,7 +1,7 @@
 // The live part that asks a question. A job appends the words of the answer without a render.
 import { html, live, startWork } from 'waxwing-client';
 import { failAnswer, topicOf } from './answers.js';
-import { forMembers } from './board.js';
+import { forMembers, unlessRemoved } from './board.js';
 import { sql } from './db.js';
 import { jobs } from './jobs.js';
 
@@ -38,7 +38,7 @@ export const assistant = live('assistant', {
     }),
     stop: forMembers(stop),
   },
-  async render({ state }) {
+  render: unlessRemoved(async ({ state }) => {
     const [answer] = await sql`SELECT * FROM answers WHERE id = ${state.answer}`;
     return html`
       <section class="section">
@@ -54,7 +54,7 @@ export const assistant = live('assistant', {
         ${answer?.running ? running(answer) : html`<div id="answer">${answer?.text}</div>`}
         ${answer?.failed ? FAILED : ''}
       </section>`;
-  },
+  }),
 });
 
 const FAILED = html`<p class="error" role="alert">The answer has failed. Ask again.</p>`;

@@ -6,9 +6,17 @@ import { isMember, sql, together } from './db.js';
 export const STAGES = ['To do', 'Doing', 'Done'];
 const TITLE_MAX = 80;
 
+/** Refuses a page from before a removal that nodes may lack. The page then requests new tokens. */
+export const unlessRemoved = (run) => async (call) => {
+  const [removal] = await sql`
+    SELECT 1 FROM removals WHERE owner = ${call.user} AND namespace = ${call.namespace}
+    AND created >= ${call.info?.issued}`;
+  return removal ? refuse('token_expired', 'reload the page') : run(call);
+};
+
 /** A page can stay open after its user has left the team, so each event that writes checks. */
-export const forMembers = (run) => async (event) =>
-  (await isMember(event.user, event.args.team)) ? run(event) : refuse('forbidden', 'members only');
+export const forMembers = (run) => unlessRemoved(async (event) =>
+  (await isMember(event.user, event.args.team)) ? run(event) : refuse('forbidden', 'members only'));
 
 /** PostgreSQL refuses an id that is no integer. No card has the id 0. */
 const idOf = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : 0);

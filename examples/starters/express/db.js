@@ -10,6 +10,10 @@ const TABLES = `
   CREATE UNIQUE INDEX IF NOT EXISTS users_by_name ON users (lower(name));
   CREATE TABLE IF NOT EXISTS sessions (
     id TEXT PRIMARY KEY, owner INTEGER NOT NULL REFERENCES users, expires BIGINT NOT NULL);
+  CREATE TABLE IF NOT EXISTS removals (
+    id ${ID}, owner INTEGER NOT NULL, namespace TEXT NOT NULL, created BIGINT NOT NULL,
+    due BIGINT NOT NULL);
+  CREATE INDEX IF NOT EXISTS removals_of_owner ON removals (owner);
   CREATE TABLE IF NOT EXISTS teams (id ${ID}, name TEXT NOT NULL, invitation TEXT NOT NULL UNIQUE);
   CREATE TABLE IF NOT EXISTS members (
     member INTEGER NOT NULL REFERENCES users, team INTEGER NOT NULL REFERENCES teams,

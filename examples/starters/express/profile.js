@@ -1,7 +1,7 @@
 // A form in a dialog, with a password and an upload. The browser holds what the user has typed.
 import { html, live } from 'waxwing-client';
 import { hasPassword } from './accounts.js';
-import { forMembers } from './board.js';
+import { forMembers, unlessRemoved } from './board.js';
 import { sql } from './db.js';
 
 const aboutOf = (form) => (form.get('about') ?? '').trim();
@@ -34,7 +34,7 @@ export const profile = live('profile', {
       flash('Profile saved.', 'success');
     }),
   },
-  async render({ user, state: { errors } }) {
+  render: unlessRemoved(async ({ user, state: { errors } }) => {
     const [saved = {}] = await sql`SELECT about, photo_name FROM profiles WHERE owner = ${user}`;
     return html`
       <section class="section">
@@ -66,5 +66,5 @@ export const profile = live('profile', {
           <button type="button" class="quiet" data-waxwing-close="profile-dialog">Close</button>
         </form>
       </dialog>`;
-  },
+  }),
 });

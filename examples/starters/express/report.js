@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { enqueue, html, jobTopic, live } from 'waxwing-client';
 import { namespaceOf, waxwing } from './accounts.js';
-import { forMembers, STAGES } from './board.js';
+import { forMembers, STAGES, unlessRemoved } from './board.js';
 import { sql, together } from './db.js';
 
 export async function buildReport({ payload, progress, signal }) {
@@ -52,7 +52,7 @@ export const report = live('report', {
       });
     }),
   },
-  async render({ args: { team }, state }) {
+  render: unlessRemoved(async ({ args: { team }, state }) => {
     const job = await findJob(team, state.job);
     let text = (await reportOf(team)).summary?.toLowerCase() ?? 'No report yet.';
     if (isBusy(job)) text = 'Building the report…';
@@ -64,5 +64,5 @@ export const report = live('report', {
           ? html`<progress max="100" value="${job.progress ?? 0}" aria-label="Report"></progress>`
           : html`<button id="build-report" class="quiet" phx-click="build">Build report</button>`}
       </div>`;
-  },
+  }),
 });

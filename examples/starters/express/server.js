@@ -1,4 +1,5 @@
 import { cleanUploads } from 'waxwing-client';
+import { repeatRemovals } from './accounts.js';
 import { app } from './app.js';
 import { endInterruptedAnswers } from './answers.js';
 
@@ -10,6 +11,10 @@ const server = app.listen(Number(PORT), HOST, (error) => {
 });
 // Deletes the files of forms that were never saved.
 setInterval(() => cleanUploads().catch(console.error), 10 * 60 * 1000).unref();
+// Makes a logout hold if the nodes were down.
+(function repeat() {
+  repeatRemovals().catch(console.error).then(() => setTimeout(repeat, 1000).unref());
+})();
 // The proxy must close an idle connection first, or a request can meet a closed one.
 server.keepAliveTimeout = 15 * 60 * 1000;
 // Open requests get 2 seconds to complete, so a deployment loses no event.

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { Router } from 'express';
 import { enqueue, html } from 'waxwing-client';
-import { disconnect, namespaceOf, requireLogin } from './accounts.js';
+import { endAccess, namespaceOf, requireLogin } from './accounts.js';
 import { assistant, newestAnswer } from './assistant.js';
 import { board, newCard } from './board.js';
 import { sql, teamsOf, together } from './db.js';
@@ -53,7 +53,7 @@ teams.post('/', requireLogin, async (req, res) => {
 // This view decides who gets the tokens of the parts. Open pages request it again for new ones.
 teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
   const { user, team } = req;
-  const options = { namespace: namespaceOf(team), info: { name: user.name } };
+  const options = { namespace: namespaceOf(team), info: { name: user.name, issued: Date.now() } };
   const { job } = await reportOf(team.id);
   const answer = await newestAnswer(user.id, team.id);
   const invitation = new URL(`/invite/${team.invitation}`, process.env.APP_URL);
@@ -69,8 +69,9 @@ teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
 });
 
 teams.post('/teams/:id/leave', requireLogin, requireMember, async (req, res) => {
-  await sql`DELETE FROM members WHERE member = ${req.user.id} AND team = ${req.team.id}`;
-  await disconnect(res, req.user, [namespaceOf(req.team)], '/');
+  await endAccess(req.user, [namespaceOf(req.team)], (sql) => sql`
+    DELETE FROM members WHERE member = ${req.user.id} AND team = ${req.team.id}`);
+  res.redirect('/');
 });
 
 teams.get('/invite/:code', requireLogin, requireInvitation, (req, res) => {

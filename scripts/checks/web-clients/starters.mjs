@@ -44,6 +44,7 @@ def plain(request):
     return views.HttpResponse(engines["django"].from_string(text).render({}, request))
 
 
+@views.login_not_required
 def pid(request):
     import os
 
@@ -147,6 +148,42 @@ async function use(tests, browser, parent, kind) {
     await until("./dev has ended", () => dev.hasEnded);
     for (const address of [port, base + 4]) await assert.rejects(fetch(`http://${HOST}:${address}/`));
   };
+  const restartServer = async () => {
+    const readPid = () => ann.request.get(`${url}/pid`).then(answer => answer.json()).catch(() => undefined);
+    const pid = await until("the server answers", readPid);
+    // The server restarts when its code is saved.
+    const file = join(folder, MORE_PAGES[kind][0]);
+    writeFileSync(file, readFileSync(file));
+    await until("the server has restarted", async () => (await readPid() ?? pid) !== pid, 60);
+  };
+  const answers = (node, path) => fetch(`http://${HOST}:${base + (node - 1) * PORTS_PER_NODE + 4}${path}`).then(answer => answer.ok, () => false);
+  const type = (key, nodes) => dev.child.stdin.write(nodes.map(node => `${key} ${node}\n`).join(""));
+
+  // Ann logs out in one window, and logs in on another device. The `late` nodes return after the removal.
+  const logOutWithoutNodes = async late => {
+    const [plain, second, device] = [await ann.context().newPage(), await ann.context().newPage(), await open()];
+    await Promise.all([plain.goto(`${url}/plain`), second.goto(url)]);
+    await Promise.all([ann, plain].map(isLive));
+    type("kill", [1, 2, 3]);
+    for (const node of [1, 2, 3]) await until(`node ${node} has ended`, async () => !await answers(node, "/v1/live.js"));
+    await Promise.all([second.waitForURL(/\/logout|\/login/), second.click("#logout")]);
+    await restartServer();
+    await enter(device, `${url}/login`, "ann");
+
+    type("restart", [1, 2, 3].filter(node => !late.includes(node)));
+    await until("a node has returned", () => answers(1, "/v1/live.js"));
+    await device.goto(board);
+    // The backend can't refuse the part of /plain, so only the removal ends it.
+    await Promise.all([ann, plain].map(page => page.waitForURL(/\/login/)));
+
+    type("restart", late);
+    for (const node of late) await until(`node ${node} has returned`, () => answers(node, "/v1/live.js"));
+    await isLive(device);
+    await addCard(device, "After the outage");
+    await shows(device, ".card", "After the outage");
+    assert.deepEqual(errors, []);
+    await device.context().close();
+  };
 
   let seconds;
   await step("two users see each other on a new board", async () => {
@@ -217,12 +254,14 @@ async function use(tests, browser, parent, kind) {
     assert.deepEqual(errors, []);
   });
 
+  await step("a logout holds if the nodes are down, also after a restart", () => logOutWithoutNodes([3]), 180);
+
   await step("Ctrl-C ends the nodes and the server", stopDev);
 
   await step("a worker builds the report, and pages show its progress", async () => {
     appendFileSync(join(folder, ".env"), "\nREPORT_SECONDS=3\n");
     [ann, bob] = await Promise.all([open(), open(), startDev("--database")]);
-    await meet(url, ann, bob);
+    board = await meet(url, ann, bob);
     await ann.click("#build-report");
     await ann.waitForFunction(() => document.querySelector("#report progress")?.value > 0);
     await bob.reload();
@@ -245,17 +284,12 @@ async function use(tests, browser, parent, kind) {
   }, 120);
 
   await step("text, password and photo survive a restart of the backend", async () => {
-    const readPid = () => ann.request.get(`${url}/pid`).then(answer => answer.json()).catch(() => undefined);
-    const pid = await until("the server answers", readPid);
-    const about = await typeDuring(ann, () => {
-      // The server restarts when its code is saved.
-      const file = join(folder, MORE_PAGES[kind][0]);
-      writeFileSync(file, readFileSync(file));
-      return until("the server has restarted", async () => (await readPid() ?? pid) !== pid, 60);
-    });
+    const about = await typeDuring(ann, restartServer);
     await saveProfile(ann, about);
     assert.deepEqual(errors, []);
   }, 120);
+
+  await step("such a logout also holds with PostgreSQL", () => logOutWithoutNodes([]), 180);
 
   await step("Ctrl-C also ends the worker", stopDev);
   await step(`the board needs at most ${SECONDS_MAX} s`, () => assert.ok(seconds <= SECONDS_MAX));

@@ -1,13 +1,19 @@
 """Work in the background. A worker runs a job until it succeeds, so it may run twice."""
 
+import logging
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 from django.conf import settings
 from django.db import connection, transaction
-from waxwing_client.django import Output, current_job, job, publish, publish_in_transaction
+from waxwing_client import WaxwingError
+from waxwing_client.django import Output, client, current_job, job, publish, publish_in_transaction
 
-from .models import Answer, Card, Report, Stage, Team
+from .models import Answer, Card, Removal, Report, Stage, Team
+
+log = logging.getLogger(__name__)
 
 
 @job()
@@ -72,3 +78,37 @@ def ask_model(question: str) -> Iterator[str]:
     for number in range(1, 61):
         time.sleep(0.1)
         yield f" {number}"
+
+
+@contextmanager
+def ending_access(user: int, namespaces: list[str]) -> Iterator[None]:
+    """Commit a block that ends a user's access, and end the user's open parts in the namespaces."""
+    with transaction.atomic():
+        yield
+        now = time.time()
+        times = {"created": now, "due": now + 5}  # `repeat_removals` leaves 5 s to this request.
+        removals = [Removal.objects.create(user=user, namespace=it, **times) for it in namespaces]
+    send_removals(removals)
+
+
+def repeat_removals() -> None:
+    send_removals(list(Removal.objects.filter(due__lte=time.time()).order_by("due")[:20]))
+
+
+def send_removals(removals: list[Removal]) -> None:
+    with ThreadPoolExecutor(20) as pool:  # Each removal takes up to a second.
+        calls = [pool.submit(client().remove, it.user, namespace=it.namespace) for it in removals]
+    for removal, call in zip(removals, calls, strict=True):
+        row = Removal.objects.filter(id=removal.pk)
+        what = f"the removal of user {removal.user} from {removal.namespace}"
+        try:
+            if nodes := call.result():
+                log.warning("%s have not confirmed %s", nodes, what)
+                # Each removal makes the user's newer pages reconnect, so the pauses double.
+                pause = 10 + time.time() - removal.created
+                row.update(due=time.time() + pause)
+            else:
+                row.delete()
+        except WaxwingError as error:
+            log.error("%s waits: %s", what, error)
+            row.update(due=time.time())

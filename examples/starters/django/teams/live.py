@@ -11,6 +11,7 @@ from waxwing_client.django import (
     FormData,
     FormErrors,
     Live,
+    Refused,
     Upload,
     client,
     close_dialog,
@@ -23,7 +24,7 @@ from waxwing_client.django import (
 
 from . import jobs
 from .forms import CardForm, ProfileForm, QuestionForm
-from .models import Answer, Card, Profile, Report, Stage
+from .models import Answer, Card, Profile, Removal, Report, Stage
 
 UNFINISHED = ("scheduled", "ready", "running")
 PHOTO = Upload(max_size=1_000_000, types=["image/png", "image/jpeg"])
@@ -34,9 +35,21 @@ class TeamPart(Live):
 
     def member(self) -> User:
         """A page can stay open after its user has left the team, so each write checks."""
+        self.refuse_if_removed()
         if user := User.objects.filter(pk=self.user, is_active=True, teams=self.team).first():
             return user
         raise PermissionDenied
+
+    def render(self) -> str:
+        self.refuse_if_removed()
+        return super().render()
+
+    def refuse_if_removed(self) -> None:
+        """Refuse a page from before a removal that nodes may lack. It then requests new tokens."""
+        if issued := (self.info or {}).get("issued"):  # A shared render has no user and no info.
+            removals = Removal.objects.filter(user=self.user, namespace=self.namespace)
+            if removals.filter(created__gte=issued).exists():
+                raise Refused("token_expired", "reload the page")
 
 
 class NewCard(TeamPart):

@@ -19,6 +19,15 @@ class Team(models.Model):
         return f"team-{self.pk}"
 
 
+class Removal(models.Model):
+    """Ends a user's open parts in a namespace. The row stays until all nodes have confirmed."""
+
+    user = models.BigIntegerField(db_index=True)  # no foreign key, so it outlives the account
+    namespace = models.TextField()
+    created = models.FloatField()  # Unix time
+    due = models.FloatField()  # Unix time of the next attempt
+
+
 class Stage(models.IntegerChoices):
     TO_DO = 0, "To do"
     DOING = 1

@@ -1,5 +1,6 @@
 """These tests need no nodes: `Fake` replaces the client, and `LivePage` the browser."""
 
+import time
 from contextlib import ExitStack
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -8,13 +9,14 @@ from urllib.parse import urlsplit
 from django.contrib.auth.models import User
 from django.core.files.uploadedfile import SimpleUploadedFile
 from django.test import TestCase
+from waxwing_client import WaxwingError
 from waxwing_client.django import Refused, use
 from waxwing_client.django.testing import LivePage, capture_pieces
 from waxwing_client.testing import Fake
 
 from .forms import SignupForm
 from .jobs import answer as write_answer
-from .jobs import end_interrupted_answers, report, welcome
+from .jobs import end_interrupted_answers, repeat_removals, report, welcome
 from .models import Answer, Card, Profile, Report, Stage, Team
 
 
@@ -175,3 +177,28 @@ class TeamTests(TestCase):
             self.assertEqual(self.waxwing.removed(namespace), [(str(self.ann.pk), None)])
         self.assertEqual(self.client.get(self.url).status_code, 302)
         self.assertRedirects(self.client.post("/logout"), "/login")  # in a second window
+
+    def test_login_as_another_user_removes_the_first(self) -> None:
+        bob = {"username": "bob", "password": "seven green kettles"}
+        for path in ("/signup", "/login"):
+            self.client.force_login(self.ann)
+            self.client.post(path, bob)
+        self.assertEqual(self.waxwing.removed(self.team.namespace), [(str(self.ann.pk), None)] * 2)
+
+    def test_removal_repeats_until_all_nodes_confirm(self) -> None:
+        with patch.object(Fake, "remove", side_effect=WaxwingError("no node")), self.assertLogs():
+            self.assertRedirects(self.client.post("/logout"), "/login")
+        self.assertRaisesRegex(Refused, "reload", self.form.submit, "add", {"title": "Late"})
+        self.assertRaisesRegex(Refused, "reload", self.form.render)
+        self.client.force_login(self.ann)
+        LivePage.of(self.client.get(self.url), "NewCard").submit("add", {"title": "New"})
+        self.assertEqual(Card.objects.get().title, "New")
+
+        both = ["default", self.team.namespace]
+        rounds = ((0, ["b"], both), (1, [], []), (60, [], both), (600, [], []))
+        for seconds, unconfirmed, expected in rounds:
+            clock = patch("time.time", return_value=time.time() + seconds)
+            nodes = patch.object(Fake, "remove", return_value=unconfirmed)
+            with clock, nodes as remove, patch("teams.jobs.log"):
+                repeat_removals()
+            self.assertCountEqual([it.kwargs["namespace"] for it in remove.mock_calls], expected)

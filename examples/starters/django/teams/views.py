@@ -1,6 +1,4 @@
-import logging
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+import time
 from urllib.parse import urljoin
 from uuid import UUID
 
@@ -15,19 +13,19 @@ from django.shortcuts import get_object_or_404, redirect, render
 from django.urls import reverse
 from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_POST
-from waxwing_client import WaxwingError
-from waxwing_client.django import client
 
 from .forms import LoginForm, SignupForm, TeamForm
-from .jobs import welcome
+from .jobs import ending_access, welcome
 from .models import Report, Team
-
-log = logging.getLogger(__name__)
 
 
 class AccountView(LoginView):
     template_name = "teams/account.html"
     form_class = LoginForm
+
+    def form_valid(self, form: LoginForm) -> HttpResponse:
+        end_session(self.request)
+        return super().form_valid(form)
 
 
 class SignupView(AccountView):
@@ -42,6 +40,7 @@ class SignupView(AccountView):
         except IntegrityError:  # Two requests had the same name, as after a double click.
             form.add_error("username", "This name is taken.")
             return self.form_invalid(form)
+        end_session(self.request)
         auth.login(self.request, user)
         return redirect(self.get_success_url())
 
@@ -49,14 +48,15 @@ class SignupView(AccountView):
 @require_POST
 @login_not_required
 def logout(request: HttpRequest) -> HttpResponse:
-    user = request.user
-    auth.logout(request)
-    if user.is_authenticated:
-        # Parts without a namespace are in "default". Add each further namespace that you use.
-        namespaces = ["default", *(it.namespace for it in user.teams.all())]
-        with ThreadPoolExecutor() as pool:  # Each removal takes up to a second.
-            list(pool.map(partial(end_live_parts, user.pk), namespaces))
+    end_session(request)
     return redirect("login")
+
+
+def end_session(request: HttpRequest) -> None:
+    if (user := request.user).is_authenticated:
+        # Parts without a namespace are in "default". Add each further namespace that you use.
+        with ending_access(user.pk, ["default", *(it.namespace for it in user.teams.all())]):
+            auth.logout(request)
 
 
 def home(request: HttpRequest) -> HttpResponse:
@@ -73,7 +73,8 @@ def team(request: HttpRequest, id: int) -> HttpResponse:
     if not (team := request.user.teams.filter(id=id).first()):
         return render(request, "404.html", status=404)
     invitation = urljoin(settings.APP_URL.geturl(), reverse("join", args=[team.invitation]))
-    context = {"team": team, "invitation": invitation, "info": {"name": request.user.username}}
+    info = {"name": request.user.username, "issued": time.time()}
+    context = {"team": team, "invitation": invitation, "info": info}
     context["job"] = Report.objects.filter(team=team).values_list("job", flat=True).first()
     return render(request, "teams/team.html", context)
 
@@ -100,15 +101,6 @@ def add_member(team: Team, user: User) -> None:
 @require_POST
 def leave(request: HttpRequest, id: int) -> HttpResponse:
     team = get_object_or_404(request.user.teams, id=id)
-    team.members.remove(request.user)
-    end_live_parts(request.user.pk, team.namespace)
+    with ending_access(request.user.pk, [team.namespace]):
+        team.members.remove(request.user)
     return redirect("home")
-
-
-def end_live_parts(user: int, namespace: str) -> None:
-    """End the user's live parts in a namespace. End the access first, or pages get new tokens."""
-    try:
-        if nodes := client().remove(user, namespace=namespace):
-            log.warning("%s have not confirmed that user %s has left %s", nodes, user, namespace)
-    except WaxwingError as error:
-        log.error("open pages of user %s can read %s for up to an hour: %s", user, namespace, error)

@@ -15,7 +15,7 @@ Object.assign(process.env, {
     secret=${'A'.repeat(43)}`,
 });
 const { app } = await import('../app.js');
-const { waxwing } = await import('../accounts.js');
+const { repeatRemovals, waxwing } = await import('../accounts.js');
 const { endInterruptedAnswers } = await import('../answers.js');
 const { assistant } = await import('../assistant.js');
 const { board, newCard } = await import('../board.js');
@@ -207,10 +207,34 @@ test('leaving and logout remove the user from the nodes', async () => {
   assert.deepEqual(removals.calls.map((call) => call.arguments), expected);
 });
 
-test('logout without nodes still ends the session', async (t) => {
-  const { visit, path } = await member('zoe');
-  t.mock.method(console, 'error', () => {});
-  removals.mockImplementationOnce(() => Promise.reject(new Error('no node')));
-  assert.match((await visit('/logout', {})).text, /Close your other windows/);
+test('login as another user removes the first one', async () => {
+  const { visit, user } = await member('ola');
+  await visit('/signup', { username: 'per', password: 'long enough' });
+  assert.equal(removals.calls.at(-1).arguments[0], user);
+});
+
+test('removal repeats until all nodes confirm it', async (t) => {
+  const { visit, path, user, args } = await member('zoe');
+  const namespace = `team-${args.team}`;
+  const open = (part) => part.test(user, args, { namespace, info: { issued: Date.now() } });
+  t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+  for (const name of ['error', 'warn']) t.mock.method(console, name, () => {});
+  const [form, summary] = [await open(newCard), await open(report)];
+  const remove = t.mock.method(waxwing, 'remove', () => Promise.reject(new Error('no node'))).mock;
+  assert.equal((await visit('/logout', {})).path, '/login');
   assert.match((await visit(path)).path, /^\/login/);
+  await assert.rejects(form.submit('add', { title: 'Late' }), { code: 'token_expired' });
+  await assert.rejects(summary.render(), { code: 'token_expired' });
+  t.mock.timers.tick(1);
+  await (await open(newCard)).submit('add', { title: 'After the next login' });
+
+  const both = ['default', namespace];
+  const rounds = [[0, ['b'], both], [1, [], []], [60, [], both], [600, [], []]];
+  for (const [seconds, unconfirmed, expected] of rounds) {
+    t.mock.timers.tick(seconds * 1000);
+    remove.resetCalls();
+    remove.mockImplementation(async () => unconfirmed);
+    await repeatRemovals();
+    assert.deepEqual(remove.calls.map((call) => call.arguments[2].namespace).sort(), expected);
+  }
 });
