@@ -6,23 +6,25 @@ import asyncio
 import json
 from base64 import urlsafe_b64decode
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import aclosing
 from inspect import getmembers, iscoroutine, isfunction
 from multiprocessing import get_context
+from pathlib import Path
 from threading import Barrier
 from typing import Any
 
 import django_project  # noqa: F401 (sets up Django)
 import pytest
-from conftest import VECTORS
+from conftest import VECTORS, Secured, app_node
 from django.db import connection, transaction
 from django.test import RequestFactory
 from django_project.settings import HANDLER_SECRET
-from scenario import new_topic, scenario
+from scenario import new_topic, scenario, until
 from test_handlers import JOIN, SECRET, sign
 from test_jobs import call
 
 import waxwing_client
-from waxwing_client import connect
+from waxwing_client import Client, Message, WaxwingError, connect
 from waxwing_client._tenant import in_tenant, tenant_of
 from waxwing_client._transport import Transport
 from waxwing_client.django import Live, client, handler, job, render_live, use
@@ -228,9 +230,86 @@ async def test_service_runs_for_its_sessions_tenant(
         shared = connect(cluster.grpc[0], namespace=namespace)
     with in_tenant("acme"):  # The first user of a shared client opens it.
         await shared
+    with in_tenant("default"):
         await shared.serve(topic := new_topic(), lambda _: [tenant_of(None)])
     async with shared:
         assert (await shared.request(topic)).json() == [namespace]
+
+
+#: The arguments of each method of the gRPC client that sends or reads data.
+SESSION_CALLS: dict[str, tuple[Any, ...]] = {
+    "join": ("t",),
+    "lease": ("l",),
+    "publish": ("t", 1),
+    "remove": ("ann",),
+    "request": ("t",),
+    "serve": ("t", str),
+    "subscribe": ("t",),
+    "track": ("t", "ann"),
+    "who": ("t",),
+}
+
+
+@pytest.mark.parametrize("is_fake", [True, False])
+@scenario
+async def test_shared_client_refuses_another_tenant(cluster: Cluster, is_fake: bool) -> None:
+    methods = {name for name, _ in getmembers(Client, isfunction) if name[0] != "_"}
+    assert methods - SESSION_CALLS.keys() == {"aclose", "close", "flush"}
+    shared = Fake().connect() if is_fake else connect(cluster.grpc[0])
+    async with shared, shared.join(new_topic(), "ann") as room:
+        calls = [(getattr(shared, name), it) for name, it in SESSION_CALLS.items()]
+        with in_tenant("acme"):
+            for method, arguments in [*calls, (room.publish, (1,)), (room.update, (1,))]:
+                with pytest.raises(WaxwingError, match=r"acme.*default.*namespace=") as refusal:
+                    await method(*arguments)
+                assert refusal.value.code == "invalid"
+            await shared.flush()
+            await room.close()
+        with in_tenant("default"):
+            await shared.publish(new_topic(), 1)
+
+
+@scenario
+async def test_shared_client_learns_the_apps_default(tmp_path: Path) -> None:
+    with app_node(tmp_path, '[[app]]\nname = "shop"\nnamespaces = ["main", "acme"]\n') as node:
+        async with connect(app=node.variable) as shared:
+            with in_tenant("main"):
+                await shared.publish("t", 1)
+            with in_tenant("acme"), pytest.raises(WaxwingError, match=r"acme.*main"):
+                await shared.publish("t", 1)
+
+
+@scenario
+async def test_unopened_client_reads_nothing_for_tenant(cluster: Cluster) -> None:
+    async with aclosing(connect(cluster.grpc[0])) as shared:
+        with in_tenant("acme"), pytest.raises(WaxwingError, match="not connected"):
+            await shared.who("t")
+
+
+@scenario
+async def test_own_namespace_or_key_wins_over_tenant(cluster: Cluster, secured: Secured) -> None:
+    named = connect(cluster.grpc[0], namespace="default")
+    with in_tenant("acme"):
+        for shared in (named, connect(secured.grpc, ca=secured.ca, key=secured.key)):
+            async with shared:
+                await shared.publish(new_topic(), 1)
+
+
+@scenario
+async def test_client_opened_by_tenant_restores_its_session(own_cluster: Cluster) -> None:
+    with in_tenant("acme"):
+        shared = await connect(own_cluster.grpc[0])
+    async with shared, shared.join(topic := new_topic(), "ann") as room:
+        first = shared.node
+        await asyncio.to_thread(own_cluster.kill, 1)
+        await until(lambda: shared.node not in (first, ""), "the client has another node")
+        await room.publish("again")
+        async for event in room:
+            if isinstance(event, Message):
+                break
+        assert [it.key for it in await shared.who(topic)] == ["ann"]
+        with in_tenant("acme"), pytest.raises(WaxwingError, match="acme"):
+            await room.publish("leak")
 
 
 def test_loss_is_reported_for_the_sessions_tenant() -> None:

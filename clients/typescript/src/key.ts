@@ -29,6 +29,11 @@ export function checkTenant(namespace: string | null | undefined): string | unde
   throw new WaxwingError('invalid', `the namespace ${fault}`, 'pass the name of a tenant');
 }
 
+/** Whether a client uses the app's key. Any other key has its own namespace. */
+export function opensAllTenants(ownKey: string, app: { name: string } | undefined): boolean {
+  return !ownKey || ownKey.startsWith(app ? `wx_app-${app.name}_` : 'wx_app-');
+}
+
 /** Returns the key of the options or of the environment, or else its file. */
 export function keySource(options: Options): Options {
   const [key, keyFile] =

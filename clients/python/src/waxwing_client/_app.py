@@ -13,6 +13,7 @@ import re
 import ssl
 from base64 import b64encode, urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
@@ -100,6 +101,16 @@ def find_app(value: str | None = None, *, is_configured: bool = False) -> App | 
     if isinstance(found, str):
         raise SettingError(VARIABLE, f"{found}; {COPY}")
     return found
+
+
+def opens_all_tenants(key: str) -> bool:
+    """Whether the key is that of this application. Any other one has its own namespace."""
+    if not key.startswith("wx_app-"):
+        return not key
+    with suppress(SettingError):
+        if own := find_app():
+            return key.startswith(f"wx_app-{own.name}_")
+    return True
 
 
 def _read_dotenv() -> str:

@@ -10,6 +10,7 @@ from inspect import iscoroutinefunction
 from typing import Any, ParamSpec, TypeVar, cast
 
 from ._options import check_tenant
+from .errors import WaxwingError
 
 _Parameters = ParamSpec("_Parameters")
 _Result = TypeVar("_Result")
@@ -57,6 +58,14 @@ async def _await(
 def tenant_of(namespace: str | None) -> str | None:
     """Return the namespace that a call names, or else the current one."""
     return _current.get()[0] if namespace is None else check_tenant(namespace)
+
+
+def refuse_other_tenant(namespace: str) -> None:
+    """Refuse a call on a session in this namespace, if the call runs for another tenant."""
+    if (tenant := _current.get()[0]) is not None and tenant != namespace:
+        text = f'this code runs for the tenant "{tenant}", but the client is in "{namespace}"'
+        hint = f'use a client from connect(namespace="{tenant}"), or waxwing_client.http.Http'
+        raise WaxwingError(text, code="invalid", hint=hint)
 
 
 def job_tenant() -> str | None:

@@ -61,6 +61,7 @@ def connect(
     `WAXWING_APP`, it needs no argument.
 
     - `namespace` names a tenant. A session has one namespace, so each tenant needs a client.
+      Without it, a client with the app's key refuses the calls of other tenants' jobs and handlers.
     - `nodes` (`WAXWING_NODES`, with commas) are gRPC addresses, such as `127.0.0.1:7400`.
     - `app`, `key`, `key_file`, `ca`, `cert` and `cert_key` are as in `Http`. `tls=True` is enough
       if the authority is a public one.
@@ -151,6 +152,7 @@ class Client(AsyncResource):
         message is in the queues of all subscribers. `exclude_self` skips the subscriptions of this
         client, except those with a group.
         """
+        self._session.check_tenant()
         check_publish(confirm, exclude_self)
         request = pb.PublishRequest(
             topic=topic,
@@ -212,6 +214,7 @@ class Client(AsyncResource):
         Subscribers with the same `group` share the messages: each goes to one of them, at most once
         and without history. A member holds about `prefetch` unread messages, 256 by default.
         """
+        self._session.check_tenant()
         patterns = check_subscription(topics, patterns)
         window = check_group(group, since, prefetch)
         if group is not None:
@@ -234,6 +237,7 @@ class Client(AsyncResource):
         handler has raised an exception, `reply_lost`, `timeout`, or `outcome_unknown` if the
         connection breaks.
         """
+        self._session.check_tenant()
         check_seconds("timeout", timeout)
         headers = {**trace_header(), **(headers or {})}
         request = pb.CallRequest(topic=topic, payload=encode(data), event=event, headers=headers)
@@ -251,12 +255,14 @@ class Client(AsyncResource):
         the text of an exception. Up to `concurrency` handlers run at once. A handler without
         `async` runs in the event loop too, so it must not block.
         """
+        self._session.check_tenant()
         check_service(handler, group, concurrency)
         member = Member(self._session, group, pb.SubscribeRequest(topics=[topic]), concurrency)
         return Service(self._session, self._requests, member, handler)
 
     async def who(self, topic: str) -> list[Person]:
         """Return who is present in a topic, ordered by key."""
+        self._session.check_tenant()
         entries: dict[str, dict[str, pb.PresenceEntry]] = {}
         request = pb.ListRequest(topic=topic)
         while True:
@@ -271,6 +277,7 @@ class Client(AsyncResource):
         self, user: Identifier, topic: str | None = None, *, refuse_for: float | None = None
     ) -> list[str]:
         """Remove a user, as `Http.remove` does."""
+        self._session.check_tenant()
         check_no_options('remove("ann", refuse_for=60)', topic)
         request = pb.RemoveUserRequest(user=identifier("user", user), topic=topic)
         if refuse_for is not None:
@@ -288,6 +295,7 @@ class Client(AsyncResource):
         `await client.track(...)` lists it until `end` of the result is called. Each call makes a
         presence of its own, unless `id` names one. The newest call with an `id` owns the presence.
         """
+        self._session.check_tenant()
         key, id = identifier("key", key), identifier("id", "" if id is None else id)
         return Tracked(self._session, topic, key, meta, id)
 
@@ -309,6 +317,7 @@ class Client(AsyncResource):
 
         The loop returns `Message`, `Gap`, `Joined`, `Left` and `Changed`.
         """
+        self._session.check_tenant()
         tracked = self.track(topic, key, meta, id=id) if key or key == 0 else None
         return Room(self._session, self._calls, self.publish, topic, tracked, since)
 
@@ -323,5 +332,6 @@ class Client(AsyncResource):
         The block begins when the client holds the lease, after `wait` seconds at most. If the lease
         is lost, the block is cancelled and raises `LeaseLost`. `note` is a line for operators.
         """
+        self._session.check_tenant()
         check_no_options('lease("nightly", ttl=30)', ttl)
         return Lease(self._calls, name, ttl, wait, note)

@@ -24,7 +24,7 @@ from urllib.parse import quote, urlencode
 from uuid import uuid4
 
 from . import tokens
-from ._app import COPY, VARIABLE, find_app
+from ._app import COPY, VARIABLE, find_app, opens_all_tenants
 from ._connection import Address
 from ._faults import error_of_node
 from ._files import FromFiles
@@ -130,7 +130,7 @@ class Http:
         self._transport = Transport(addresses, headers, lambda: own_key.get() or key, tls, timeout)
         self._pages = found.pages if found else ()
         self._namespace = namespace or None
-        self._follows_tenant = _opens_all_tenants(key)
+        self._follows_tenant = opens_all_tenants(key)
         if found and not secret and not issuer:
             secret, issuer = found.token_secret, found.name
         self._secret, self._issuer, self._kid = secret, issuer, kid
@@ -499,16 +499,6 @@ class Http:
         return tokens.token(
             self._secret, issuer=self._issuer, user=user, **{"kid": self._kid, **claims}
         )
-
-
-def _opens_all_tenants(key: str) -> bool:
-    """Whether the key is that of this application. Any other one has its own namespace."""
-    if not key.startswith("wx_app-"):
-        return not key
-    with suppress(SettingError):
-        if own := find_app():
-            return key.startswith(f"wx_app-{own.name}_")
-    return True
 
 
 def _tenant(namespace: str | None) -> dict[str, str]:

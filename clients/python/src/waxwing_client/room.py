@@ -50,6 +50,7 @@ class Tracked(AsyncResource):
 
     async def update(self, meta: object) -> None:
         """Replace the metadata. Fails with `not_owner` if another client has taken over."""
+        self._session.check_tenant()
         await self._session.presences.update(self.name, _meta(meta))
 
     async def end(self, linger: float = 0) -> None:

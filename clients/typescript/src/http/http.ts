@@ -4,7 +4,7 @@ import { callNamespace, jobNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { bytesOf, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { jobRow, toStorable, type JobCall, type JobOptions, type StoredJob } from '../jobs.js';
-import { accessHeaders, findKey } from '../key.js';
+import { accessHeaders, findKey, opensAllTenants } from '../key.js';
 import { decode, encode, Message, textOf } from '../model.js';
 import type { Data, Json, Person, Presence, Published } from '../model.js';
 import type { Send } from '../node/pinned.js';
@@ -140,7 +140,7 @@ export class Http {
       ...(isPinned(url) && { ca: app?.ca, servername: NODE_NAME }),
     }));
     this.namespace = options.namespace?.trim() || undefined;
-    this.opensAllTenants = !key || key.startsWith(app ? `wx_app-${app.name}_` : 'wx_app-');
+    this.opensAllTenants = opensAllTenants(key, app);
     this.#app = app;
   }
 

@@ -77,6 +77,8 @@ export class Attachment {
   hasSentBye = false;
   /** A GOAWAY of HTTP/2 has begun the move. */
   isClosedByProxy = false;
+  /** The session's namespace. Absent if the node is too old to report it. */
+  namespace?: string;
   /** Receives the failures of `tell`. */
   losses?: Losses;
 
@@ -157,6 +159,7 @@ export class Attachment {
     const started = deferred<void>();
     this.stream.on('response', (headers) => {
       this.frameMax = Number(headers['waxwing-frame-max']) || FRAME_MAX;
+      this.namespace = headers['waxwing-namespace']?.toString();
       if (Number(headers[':status']) === 200 && !('grpc-status' in headers)) started.resolve();
     });
     const timer = setTimeout(() => {

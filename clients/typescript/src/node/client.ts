@@ -162,7 +162,8 @@ export class Client {
     data: Data,
     options: PublishOptions = NO_OPTIONS,
   ): Promise<Published> {
-    if (options !== NO_OPTIONS) this.check('publish(topic, data, options)', options, PUBLISH_OPTIONS);
+    if (options === NO_OPTIONS) this.session.checkTenant();
+    else this.check('publish(topic, data, options)', options, PUBLISH_OPTIONS);
     const confirm = options.confirm ?? 'node';
     const once = onceKey(options.once);
     // Spreading the result into the request would double the CPU time of a publish.
@@ -285,11 +286,7 @@ export class Client {
     options: { id?: string } = {},
   ): Promise<Tracked> {
     this.check('track(topic, key, meta, options)', options, ['id']);
-    const { id = randomUUID() } = options;
-    checkNames(topic, key, id);
-    const tracked = new Tracked(topic, key, id, this.session);
-    await tracked.start(meta);
-    return tracked;
+    return this.newTracked(topic, key, meta, options.id);
   }
 
   /**
@@ -313,7 +310,7 @@ export class Client {
     let tracked: Tracked | undefined;
     try {
       await subscription.accepted;
-      if (key !== undefined) tracked = await this.track(topic, key, meta, { id });
+      if (key !== undefined) tracked = await this.newTracked(topic, key, meta, id);
       await within(
         this.settings.timeout,
         watch.shows(tracked),
@@ -365,10 +362,18 @@ export class Client {
 
   /** Returns whether the options name a tenant, as those of `Http` do. It must be that of the session. */
   private checkNamespace(options: { namespace?: string } | null): boolean {
+    this.session.checkTenant(options?.namespace);
     if (options?.namespace === undefined) return false;
     const hint = 'write connect({ namespace }) for each tenant, or use http()';
     checkSameNamespace(options.namespace, this.settings.namespace, hint);
     return true;
+  }
+
+  private async newTracked(topic: string, key: string, meta?: Data, id: string = randomUUID()): Promise<Tracked> {
+    checkNames(topic, key, id);
+    const tracked = new Tracked(topic, key, id, this.session);
+    await tracked.start(meta);
+    return tracked;
   }
 
   private newMember(names: string | readonly string[], options: GroupOptions): Member {

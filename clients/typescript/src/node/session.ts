@@ -1,3 +1,4 @@
+import { callNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { invitesRepeat, ONCE_SECONDS } from '../once.js';
 import { tooLate, Unsent, type Attachment } from './attachment.js';
@@ -49,6 +50,8 @@ export class Session {
   private readonly duplicates = new Duplicates();
   private token: Buffer = Buffer.alloc(0);
   private epoch = 0;
+  /** The only tenant that may use the client. Absent: any may, or no node has reported it. */
+  private tenant?: string;
   private endpoints: string[] = [];
   private round?: Round;
   /** A proxy has closed a connection. Proxies limit the calls of a connection, so reads then use a separate one. */
@@ -73,6 +76,18 @@ export class Session {
 
   get isClosed(): boolean {
     return this.closing.signal.aborted;
+  }
+
+  /**
+   * Refuses a call of the application that would use another namespace than its tenant's, unless the
+   * call has `named` that of the session. Background work must not call this, because it keeps the
+   * tenant that opened the client.
+   */
+  checkTenant(named?: string): void {
+    const tenant = this.tenant && callNamespace();
+    if (!tenant || tenant === this.tenant || named === this.tenant) return;
+    const text = `this code runs for the tenant '${tenant}', but the client is in '${this.tenant}'`;
+    throw new WaxwingError('invalid', text, `use a client from connect({ namespace: '${tenant}' }), or http()`);
   }
 
   /** Returns pauses that end early when the client is closed. */
@@ -276,6 +291,7 @@ export class Session {
     next.isComplete = overlap || this.token.length === 0;
     const welcome = await next.hello({ resumeToken: this.token, client: CLIENT, epoch: this.epoch, overlap, linger });
     this.newest = next;
+    if (this.settings.checksTenant) this.tenant = next.namespace ?? this.tenant;
     old?.supersede();
     [this.token, this.epoch, this.endpoints] = [welcome.resumeToken, welcome.epoch, welcome.endpoints];
     const restored = this.restore(next, welcome.resumed);

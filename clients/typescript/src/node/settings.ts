@@ -5,7 +5,7 @@ import { checkPlain, findApp, isPublic, NODE_NAME, type AppOptions } from '../ap
 import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { fromFiles } from '../files.js';
-import { accessHeaders, checkTenant, findKey } from '../key.js';
+import { accessHeaders, checkTenant, findKey, opensAllTenants } from '../key.js';
 import { checkAddresses } from './addresses.js';
 import { checkValues } from './values.js';
 
@@ -21,7 +21,10 @@ export interface ConnectOptions extends AppOptions {
   key?: string;
   /** Default: `WAXWING_KEY_FILE`. */
   keyFile?: string;
-  /** The tenant. A session has one namespace, so each tenant needs a client. */
+  /**
+   * The tenant. A session has one namespace, so each tenant needs a client. Without it, a client with
+   * the app's key refuses the calls of other tenants' jobs and handlers.
+   */
   namespace?: string;
   /** Seconds that presences remain after the connection broke. Default: the setting of the node. */
   linger?: number;
@@ -53,6 +56,8 @@ export interface Settings {
   tls?: () => Tls;
   headers: () => Record<string, string>;
   namespace?: string;
+  /** Neither an option nor an own key has chosen the namespace, so tenants must not share it. */
+  checksTenant: boolean;
   linger?: number;
   timeout: number;
   warn: (text: string) => void;
@@ -100,6 +105,7 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
     tls,
     headers: () => accessHeaders(currentKey() || app?.key, namespace),
     namespace,
+    checksTenant: !namespace && opensAllTenants(key, app),
     linger: options.linger,
     onUnconfirmed: options.onUnconfirmed,
     timeout: Math.min(options.timeout ?? 20, TIMEOUT_MAX),

@@ -37,6 +37,7 @@ export class Tracked {
 
   /** Changes the metadata. Fails with `not_owner` if another client has taken the presence over. */
   async update(meta: Data): Promise<void> {
+    this.session.checkTenant();
     await this.request('update', meta);
   }
 

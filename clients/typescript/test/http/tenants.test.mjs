@@ -9,7 +9,7 @@ import { capturePieces, connect, handler, http, live, liveHandler, output, publi
 import { send, startWork, stateful } from 'waxwing-client';
 import { inNamespace } from '../../dist/esm/call-namespace.js';
 import { answerOf, serve, signed } from '../live/calls.mjs';
-import { startCluster, VECTORS } from '../nodes.mjs';
+import { startApp, startCluster, until, VECTORS } from '../nodes.mjs';
 
 process.env.WAXWING_APP = VECTORS.without_tls;
 
@@ -169,16 +169,80 @@ test("callbacks of a gRPC client have its session's tenant", async (t) => {
     const seen = [];
     const note = () => void seen.push(namespaceOf('publish'));
     // The first user of a shared client creates it.
-    const client = await inNamespace('acme', async () => {
-      const created = await connect(cluster.grpc[0], { app: '', namespace, onWarning: note });
-      await created.serve('ask', () => {
+    const client = await inNamespace('acme', () => connect(cluster.grpc[0], { app: '', namespace, onWarning: note }));
+    await inNamespace('default', () =>
+      client.serve('ask', () => {
         note();
         throw new Error('causes a warning');
-      });
-      return created;
-    });
+      }),
+    );
     await client.request('ask').catch(() => {});
     await client.close();
     assert.deepEqual(await Promise.all(seen), [namespace, namespace]);
   }
+});
+
+/** The arguments of each method of the gRPC client that sends or reads data. */
+const SESSION_CALLS = {
+  join: ['t'],
+  lease: ['l'],
+  publish: ['t', 1],
+  remove: ['ann'],
+  request: ['t'],
+  serve: ['t', String],
+  subscribe: ['t'],
+  track: ['t', 'ann'],
+  who: ['t'],
+};
+const SESSION_OTHERS = 'constructor check checkNamespace close flush newMember newSubscription newTracked';
+
+test('shared gRPC client refuses another tenant', async (t) => {
+  const cluster = await startApp('[[app]]\nname = "shop"\nnamespaces = ["main", "acme"]\n');
+  t.after(() => cluster.stop());
+  const client = await connect({ app: cluster.variable });
+  t.after(() => client.close());
+  const room = await client.join('room', 'ann');
+  const members = Object.getOwnPropertyNames(Object.getPrototypeOf(client));
+  const calls = members
+    .filter((name) => !SESSION_OTHERS.split(' ').includes(name))
+    .map((name) => () => client[name](...SESSION_CALLS[name]));
+  calls.push(() => client.publish('t', 1, { confirm: 'none' }), () => room.publish(1), () => room.update(1));
+  await inNamespace('acme', async () => {
+    const refusal = { code: 'invalid', message: /acme.*main.*connect\(\{ namespace/s };
+    for (const call of calls) await assert.rejects(async () => call(), refusal);
+    await client.flush();
+    await room.leave();
+  });
+  await inNamespace('main', () => client.publish('t', 1));
+});
+
+test('own namespace or key of a gRPC client wins', async (t) => {
+  const [plain, secure] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1, isSecure: true })]);
+  t.after(() => Promise.all([plain.stop(), secure.stop()]));
+  t.mock.method(console, 'warn', () => {});
+  const rows = [
+    [plain, { namespace: 'default' }],
+    [plain, {}, { namespace: 'default' }],
+    [secure, { ca: secure.ca, keyFile: secure.keyFile }],
+  ];
+  for (const [cluster, settings, options] of rows) {
+    const client = await connect(cluster.grpc[0], { app: '', ...settings });
+    await inNamespace('acme', () => client.join('t', 'ann', {}, options)).finally(() => client.close());
+  }
+});
+
+test('gRPC client that a tenant opened restores its session', async (t) => {
+  const cluster = await startCluster({ nodes: 2 });
+  t.after(() => cluster.stop());
+  const client = await inNamespace('acme', () => connect(...cluster.grpc, { app: '' }));
+  t.after(() => client.close());
+  const room = await client.join('room', 'ann');
+  await cluster.nodes[0].kill();
+  await until('a publish succeeds', () => room.publish('again').catch(() => false));
+  for await (const event of room) {
+    if (event.text !== 'again') continue;
+    assert.deepEqual((await client.who('room')).map(({ key }) => key), ['ann']);
+    return assert.rejects(inNamespace('acme', () => room.publish('leak')), { code: 'invalid' });
+  }
+  assert.fail('the room has ended');
 });

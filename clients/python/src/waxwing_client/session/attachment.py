@@ -94,6 +94,8 @@ class Attachment:
         self.address = address
         #: The name of the node, after `hello`.
         self.node = ""
+        #: The session's namespace. Empty if the node is too old to report it.
+        self.namespace = ""
         self.ended = asyncio.Event()
         #: The client needs another attachment after a drain, a GOAWAY or the stream's end.
         self.must_leave = asyncio.Event()
@@ -475,6 +477,7 @@ class Attachment:
 
     def _on_headers(self, headers: aio.Metadata) -> None:
         self._frame_max = reported_max(headers)
+        self.namespace = next((str(it) for name, it in headers if name == "waxwing-namespace"), "")
         self._has_fragments = any(name == FRAGMENTS_HEADER for name, _ in headers)
         # A failed call has no headers, like the response of an old node.
         if any(name.startswith("waxwing-") for name, _ in headers):

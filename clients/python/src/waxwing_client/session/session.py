@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _proto as pb
 from .._once import ONCE_SECONDS, TEMPORARY_CODES
+from .._tenant import refuse_other_tenant, tenant_of
 from ..errors import NoNodeError, WaxwingError
 from .attachment import FLUSH_MAX, Attachment, Handler, Interrupted
 from .channel import refused
@@ -63,6 +64,8 @@ class Session:
         #: The gRPC addresses of the ready nodes.
         self.endpoints: list[str] = []
         self._token, self._epoch = b"", 0
+        #: The only tenant that may use the client. Empty: any may, or no node has reported it.
+        self._tenant = ""
         self._current: Attachment | None = None
         #: The attachment that represents the session. While the client moves, it is the new one.
         self._newest: Attachment | None = None
@@ -126,6 +129,19 @@ class Session:
                 hint="use waxwing_client.http.Http in synchronous code and short loops, "
                 "or call connect() in each lasting loop",
             )
+
+    def check_tenant(self) -> None:
+        """Refuse a call of the application that would use another namespace than its tenant's.
+
+        Background work must not call this, because it keeps the tenant that opened the client.
+        """
+        if self._tenant:
+            refuse_other_tenant(self._tenant)
+        if self._runner or not self.settings.checks_tenant:
+            return
+        # Some calls need no session, but only a session reveals the namespace.
+        if tenant_of(None) not in (None, "default"):
+            self.check_open()
 
     def hand_over(self, call: Callable[[], Coroutine[Any, Any, T]]) -> asyncio.Future[T] | None:
         """Start a call in the client's event loop, if that runs in another thread."""
@@ -399,6 +415,8 @@ class Session:
                 self._set_sender(old)  # It still accepts requests, or reports an error.
             raise
         self._token, self._epoch = welcome.resume_token or self._token, welcome.epoch
+        if self.settings.checks_tenant:
+            self._tenant = new.namespace or self._tenant
         self.endpoints = list(welcome.endpoints)
         new.uncertain = {} if overlap else None
         if previous and previous is not old:  # A move to it has failed.

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
-from .._app import VARIABLE, find_app
+from .._app import VARIABLE, find_app, opens_all_tenants
 from .._files import FromFiles
 from .._options import (
     File,
@@ -47,6 +47,8 @@ class Settings:
     #: Seconds until a call fails.
     timeout: float = 20.0
     on_unconfirmed: Callable[[int], object] | None = None
+    #: Neither an argument nor an own key has chosen the namespace, so tenants must not share it.
+    checks_tenant: bool = False
 
     @property
     def metadata(self) -> tuple[tuple[str, str], ...]:
@@ -115,6 +117,7 @@ def read_settings(
         linger=linger,
         timeout=timeout,
         on_unconfirmed=on_unconfirmed,
+        checks_tenant=not check_namespace(namespace) and opens_all_tenants(key),
     )
 
 

@@ -17,6 +17,7 @@ from .._options import (
 )
 from .._pattern import matches
 from .._reply import RequestHandler, run_handler
+from .._tenant import refuse_other_tenant
 from ..errors import WaxwingError
 from ..model import Identifier, Message, Person, Published, encode, identifier
 from ..session.resource import AsyncResource
@@ -34,6 +35,10 @@ class FakeClient(AsyncResource):
     async def _open(self) -> None:
         pass
 
+    def _check_tenant(self) -> None:
+        if not self._namespace:
+            refuse_other_tenant("default")
+
     async def close(self) -> None:
         await asyncio.gather(*(it.close() for it in self._streams if it.group))
 
@@ -48,6 +53,7 @@ class FakeClient(AsyncResource):
         once: Identifier | None = None,
         exclude_self: bool = False,
     ) -> Published:
+        self._check_tenant()
         check_publish(confirm, exclude_self)
         excluded = [it._receive for it in self._streams if exclude_self]
         return self._memory.publish(topic, data, event, headers or {}, once, excluded)
@@ -63,6 +69,7 @@ class FakeClient(AsyncResource):
         group: str | None = None,
         prefetch: int | None = None,
     ) -> FakeEvents:
+        self._check_tenant()
         check_group(group, since, prefetch)
         patterns = check_subscription(topics, patterns)
         self._streams.append(events := FakeEvents(self._memory, topics, patterns, since, group))
@@ -77,6 +84,7 @@ class FakeClient(AsyncResource):
         event: str = "",
         headers: Mapping[str, str] | None = None,
     ) -> Message:
+        self._check_tenant()
         check_seconds("timeout", timeout)
         address, loop = secrets.token_hex(8), asyncio.get_running_loop()
         replies: asyncio.Queue[tuple[bytes, str]] = asyncio.Queue()
@@ -97,17 +105,20 @@ class FakeClient(AsyncResource):
     def serve(
         self, topic: str, handler: RequestHandler, *, group: str = "default", concurrency: int = 64
     ) -> FakeService:
+        self._check_tenant()
         check_service(handler, group, concurrency)
         service = FakeService(self._memory, topic, handler, group, concurrency, self._namespace)
         self._streams.append(service)
         return service
 
     async def who(self, topic: str) -> list[Person]:
+        self._check_tenant()
         return self._memory.people(topic)
 
     async def remove(
         self, user: Identifier, topic: str | None = None, *, refuse_for: float | None = None
     ) -> list[str]:
+        self._check_tenant()
         check_no_options('remove("ann", refuse_for=60)', topic)
         self._memory.remove(identifier("user", user), topic)
         return []
@@ -115,6 +126,7 @@ class FakeClient(AsyncResource):
     def track(
         self, topic: str, key: Identifier, meta: object = None, *, id: Identifier = ""
     ) -> FakeTracked:
+        self._check_tenant()
         key, id = identifier("key", key), identifier("id", "" if id is None else id)
         return FakeTracked(self._memory, topic, key, meta, id, self)
 
@@ -127,6 +139,7 @@ class FakeClient(AsyncResource):
         id: Identifier = "",
         since: str | int | None = None,
     ) -> FakeRoom:
+        self._check_tenant()
         tracked = self.track(topic, key, meta, id=id) if key or key == 0 else None
         self._streams.append(room := FakeRoom(self._memory, topic, tracked, since, self))
         return room
@@ -134,6 +147,7 @@ class FakeClient(AsyncResource):
     def lease(
         self, name: str, ttl: float = 15.0, *, wait: float | None = None, note: str = ""
     ) -> FakeLease:
+        self._check_tenant()
         return FakeLease(self._memory, name, ttl, wait)
 
 
@@ -266,6 +280,8 @@ class FakeTracked(AsyncResource):
         self._memory.handles[self._name] = self
 
     async def update(self, meta: object) -> None:
+        if self._client:
+            self._client._check_tenant()
         owner = self._memory.handles.get(self._name)
         if isinstance(owner, FakeTracked) and owner._client is not self._client:
             text = "another client has taken the presence over"
