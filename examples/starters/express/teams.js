@@ -22,7 +22,7 @@ async function requireMember(req, res, next) {
 async function requireInvitation(req, res, next) {
   [req.team] = await sql`SELECT * FROM teams WHERE invitation = ${req.params.code}`;
   if (req.team) next();
-  else fail(res, 404, 'This invitation is not valid', 'Ask a member for the complete link.');
+  else fail(res, 404, 'This invitation is not valid', 'Ask a member for the current link.');
 }
 
 async function showTeams(req, res, error = '') {
@@ -69,8 +69,11 @@ teams.get('/teams/:id', requireLogin, requireMember, async (req, res) => {
 });
 
 teams.post('/teams/:id/leave', requireLogin, requireMember, async (req, res) => {
-  await endAccess(req.user, [namespaceOf(req.team)], (sql) => sql`
-    DELETE FROM members WHERE member = ${req.user.id} AND team = ${req.team.id}`);
+  await endAccess(req.user, [namespaceOf(req.team)], async (sql) => {
+    await sql`DELETE FROM members WHERE member = ${req.user.id} AND team = ${req.team.id}`;
+    // The user knows the old link.
+    await sql`UPDATE teams SET invitation = ${randomUUID()} WHERE id = ${req.team.id}`;
+  });
   res.redirect('/');
 });
 

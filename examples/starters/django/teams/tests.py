@@ -43,6 +43,12 @@ class TeamTests(TestCase):
         self.assertEqual(self.client.get(self.url).status_code, 404)
         self.assertRedirects(self.client.post(invitation), self.url)
 
+    def test_leaving_renews_the_invitation(self) -> None:
+        self.client.post(f"{self.url}/leave")
+        self.assertEqual(self.client.post(f"/invite/{self.team.invitation}").status_code, 404)
+        self.team.refresh_from_db()
+        self.assertRedirects(self.client.post(f"/invite/{self.team.invitation}"), self.url)
+
     def test_repeated_job_adds_one_card(self) -> None:
         for _ in range(2):
             welcome(team=self.team.pk, user=self.ann.pk)

@@ -1,6 +1,6 @@
 import time
 from urllib.parse import urljoin
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from django.conf import settings
 from django.contrib import auth
@@ -103,4 +103,5 @@ def leave(request: HttpRequest, id: int) -> HttpResponse:
     team = get_object_or_404(request.user.teams, id=id)
     with ending_access(request.user.pk, [team.namespace]):
         team.members.remove(request.user)
+        Team.objects.filter(id=id).update(invitation=uuid4())  # The user knows the old link.
     return redirect("home")

@@ -77,6 +77,16 @@ test('only invited users see a board', async () => {
   assert.deepEqual([status, path], [200, bob.path]);
 });
 
+test('leaving renews the invitation of that team', async () => {
+  const [gus, fay] = [await member('gus'), await member('fay')];
+  const linkOf = ({ text }) => /\/invite\/[\w-]+/.exec(text)[0];
+  await fay.visit(linkOf(gus), {});
+  await fay.visit(`${gus.path}/leave`, {});
+  assert.equal((await fay.visit(linkOf(gus), {})).status, 404);
+  assert.equal((await fay.visit(linkOf(await gus.visit(gus.path)), {})).path, gus.path);
+  assert.equal((await gus.visit(linkOf(fay), {})).path, fay.path);
+});
+
 test('repeated job adds one card', async () => {
   const { user, args: { team } } = await member('ida');
   const payload = { team, user: { id: user, name: 'ida' } };
@@ -191,6 +201,7 @@ test('members move and delete only their cards', async () => {
 });
 
 test('leaving and logout remove the user from the nodes', async () => {
+  removals.resetCalls();
   const [lea, tom] = [await member('lea'), await member('tom')];
   const form = await newCard.test(lea.user, lea.args);
   const cards = await board.test(lea.user, lea.args);
