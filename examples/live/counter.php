@@ -27,6 +27,6 @@ if (!array_filter(explode(' ', $header('SIGNATURE')), $isRight)
 $call = json_decode($body);
 $event = $call->event ?? null; // A render has none.
 if ($event === 'add') $call->state->count += 1;
-echo json_encode(in_array($event, [null, 'add'], true)
+echo json_encode(str_starts_with($call->type, 'live_') && in_array($event, [null, 'add'], true)
     ? ['html' => $render($call->state->count), 'state' => $call->state]
     : ['status' => 'error', 'response' => ['reason' => 'unknown_event']]);
