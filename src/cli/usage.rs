@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use waxwing_status::UsageReport;
+use waxwing_status::{StartId, UsageReport};
 
 use super::Globals;
 use super::admin::Admin;
 use super::failure::Hinted;
+use super::members::or_none;
 use super::output::{Mark, Table, age, bytes, escape_line, json, line, print_notice, thousands};
 
 /// Fails after the output if a node is missing, so that scripts notice incomplete totals.
@@ -20,9 +21,14 @@ pub(super) async fn run(globals: &Globals) -> anyhow::Result<()> {
     } else {
         line(&draw(&report))?;
     }
-    for node in report.nodes.iter().filter(|node| node.overflowed) {
+    for node in report.nodes.iter().filter(|node| node.overflowed && node.until.is_empty()) {
         let what = "has seen too many namespaces, and counts new ones as (other) until it restarts";
         print_notice(globals, &format!("node {} {what}", escape_line(&node.name)));
+    }
+    for StartId { name, since } in &report.lost {
+        let what =
+            format!("the totals leave out node {name} from {since}, which ended without a drain");
+        print_notice(globals, &escape_line(&what));
     }
     if report.silent.is_empty() {
         return Ok(());
@@ -52,9 +58,9 @@ fn draw(report: &UsageReport) -> String {
         ];
         table.row(cells, Mark::Plain);
     }
-    let mut nodes = Table::new(&["NODE", "COUNTS SINCE"]);
+    let mut nodes = Table::new(&["NODE", "COUNTS SINCE", "UNTIL"]);
     for node in &report.nodes {
-        nodes.row([node.name.clone(), node.since.clone()], Mark::Plain);
+        nodes.row([node.name.clone(), node.since.clone(), or_none(&node.until)], Mark::Plain);
     }
     format!("{}\n\n{}", table.render(), nodes.render())
 }

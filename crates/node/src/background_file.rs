@@ -9,8 +9,6 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use waxwing_runtime::{files, log};
 
-use super::identity::replace;
-
 /// The text of the file. `None` if it does not exist.
 type Content = Option<String>;
 
@@ -67,7 +65,9 @@ impl BackgroundFile {
 
     #[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
     fn write(&self, text: Option<&str>) -> io::Result<()> {
-        match text.map_or_else(|| std::fs::remove_file(&self.path), |it| replace(&self.path, it)) {
+        match text
+            .map_or_else(|| std::fs::remove_file(&self.path), |it| files::replace(&self.path, it))
+        {
             Err(error) if text.is_none() && error.kind() == io::ErrorKind::NotFound => Ok(()),
             written => written,
         }

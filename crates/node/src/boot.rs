@@ -35,7 +35,7 @@ use waxwing_runtime::net::Listener;
 use waxwing_runtime::supervise::descriptors::Descriptors;
 use waxwing_runtime::supervise::{SharedCommands, Shutdown, Supervisor, Task};
 use waxwing_runtime::tls::{Tls, WebTls};
-use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle};
+use waxwing_status::{NodeInputs, Probe, ProbeDeps, StatusDeps, StatusHandle, UsageStorage};
 use waxwing_store::{DiskStore, SharedStore};
 use waxwing_web::{BackendApi, WebDeps, WebFront, WebPort};
 use waxwing_webhook::{BackendDeps, HttpTransport};
@@ -234,6 +234,7 @@ pub(super) async fn start(
         tls: tls.clone(),
         web_tls: web_tls.clone().filter(|_| web.is_some()),
         control: control.handle(),
+        usage_storage: usage_storage(&config, dispatcher.as_ref()),
     });
 
     let parts = Arc::new(Parts {
@@ -257,6 +258,7 @@ pub(super) async fn start(
         dispatcher,
         control: control.handle(),
         access: Arc::new(access),
+        status: status.clone(),
     });
     let drain_run = Arc::new(DrainRun::new(parts.clone()));
     let log = LogLevels::new(log, parts.config.log.level.clone(), supervisor.clone());
@@ -341,7 +343,7 @@ pub(super) async fn start(
             }
         });
     }
-    let (me, of_probe) = (parts.config.node.name.clone(), status.clone());
+    let (me, of_probe) = (parts.config.node.name.clone(), status);
     supervisor.spawn_restarting(Task::Probe, move || {
         let probe = Probe::new(ProbeDeps {
             me: me.clone(),
@@ -355,7 +357,7 @@ pub(super) async fn start(
     });
     start_own_tasks(&parts, &drain_run);
     start_control(&parts, &control);
-    let handle = NodeHandle { parts, drain_run, status, commands };
+    let handle = NodeHandle { parts, drain_run, commands };
     Ok(Node { handle, log })
 }
 
@@ -375,6 +377,13 @@ fn start_store(
     if let Some(database) = database {
         router.history().start_relay(database);
     }
+}
+
+/// Chooses as `start_store` does.
+fn usage_storage(config: &Config, dispatcher: Option<&Dispatcher>) -> Option<UsageStorage> {
+    let disk = config.node.data_dir.clone().map(UsageStorage::DataDir);
+    let preferred = dispatcher.filter(|_| config.node.platform || disk.is_none());
+    preferred.map(|it| UsageStorage::Database(Arc::new(it.new_pool()))).or(disk)
 }
 
 /// Returns the error that a start would have for a file which `Config::load` does not read. Takes
@@ -463,6 +472,10 @@ fn start_own_tasks(parts: &Arc<Parts>, drain_run: &Arc<DrainRun>) {
     });
     let of_task = parts.clone();
     supervisor.spawn_restarting(Task::LoadReport, move || load::report(of_task.clone()));
+    let (status, shutdown) = (parts.status.clone(), supervisor.shutdown().clone());
+    supervisor.spawn_restarting(Task::Usage, move || {
+        shutdown.clone().run_until_cancelled_owned(status.clone().store_usage()).map(drop)
+    });
     if let Some(what) = notices::insecure(&parts.config) {
         let of_task = parts.clone();
         supervisor.spawn_restarting(Task::Notices, move || {

@@ -188,6 +188,7 @@ async fn run(
             }
             Action::EndClients => end_clients(&parts, LEFT),
             Action::Leave => {
+                parts.status.hand_over_usage().await;
                 let reported = tokio::time::timeout(LEAVE_TIME_MAX, parts.membership.leave()).await;
                 if reported.is_err() {
                     log::warn!(

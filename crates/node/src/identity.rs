@@ -5,17 +5,16 @@
 //! back. An unreadable file is an error and never counts as zero.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use waxwing_base::types::Incarnation;
 use waxwing_membership::IncarnationStore;
+use waxwing_runtime::files::{TEMPORARY, replace};
 
 const FILE: &str = "incarnation";
-/// The extension of a file until it is complete.
-const TEMPORARY: &str = "tmp";
 const FIRST_WORD: &str = "waxwing-incarnation";
 /// The file is one short line. Anything longer is another file.
 const LEN_MAX: u64 = 128;
@@ -108,22 +107,6 @@ fn read(path: &Path) -> Result<Incarnation, IdentityError> {
         .and_then(|number| number.parse().ok())
         .map(Incarnation)
         .ok_or_else(|| corrupt(&text))
-}
-
-/// Replaces the file atomically. After a crash it has either the old or the new text.
-#[expect(clippy::disallowed_methods, reason = "runs in `files::call`")]
-pub(super) fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let temporary = path.with_extension(TEMPORARY);
-    let mut file = File::create(&temporary)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    drop(file);
-    fs::rename(&temporary, path)?;
-    match path.parent() {
-        // The rename itself is durable only with the directory.
-        Some(directory) => File::open(directory)?.sync_all(),
-        None => Ok(()),
-    }
 }
 
 #[cfg(test)]

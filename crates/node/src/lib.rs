@@ -107,7 +107,6 @@ impl Environment {
 pub struct NodeHandle {
     parts: Arc<Parts>,
     drain_run: Arc<DrainRun>,
-    status: StatusHandle,
     commands: SharedCommands,
 }
 
@@ -137,6 +136,7 @@ struct Parts {
     dispatcher: Option<waxwing_database::Dispatcher>,
     control: ControlHandle,
     access: Arc<AccessUpdater>,
+    status: StatusHandle,
 }
 
 impl Parts {
@@ -192,7 +192,7 @@ impl Node {
         }
         let (mut is_stopping, reload_requested) = (false, Notify::new());
         let mut reloads =
-            Box::pin(reload::run(&parts, &self.handle.status, &self.log, &reload_requested));
+            Box::pin(reload::run(&parts, &self.handle.parts.status, &self.log, &reload_requested));
         let ended = self.handle.ended();
         tokio::pin!(ended);
         loop {
@@ -265,7 +265,7 @@ impl NodeHandle {
     }
 
     pub fn status(&self) -> &StatusHandle {
-        &self.status
+        &self.parts.status
     }
 
     pub fn commands(&self) -> &SharedCommands {

@@ -5,6 +5,8 @@
 //! holds. `crates/clippy.toml` lists these calls.
 
 use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -16,6 +18,8 @@ use waxwing_base::injected_bugs;
 
 use crate::supervise::blocking;
 
+/// The extension of a file until it is complete.
+pub const TEMPORARY: &str = "tmp";
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The running calls of this process, the oldest first.
@@ -98,6 +102,22 @@ pub fn close(path: &Path, value: impl Send + 'static) {
 pub fn listed<T>(path: &Path, work: impl FnOnce() -> T) -> T {
     let _listing = Listing::new(path);
     work()
+}
+
+/// Replaces the file atomically. After a crash it has either the old or the new text.
+#[expect(clippy::disallowed_methods, reason = "runs in `call`")]
+pub fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let temporary = path.with_extension(TEMPORARY);
+    let mut file = File::create(&temporary)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    drop(file);
+    fs::rename(&temporary, path)?;
+    match path.parent() {
+        // The rename itself is durable only with the directory.
+        Some(directory) => File::open(directory)?.sync_all(),
+        None => Ok(()),
+    }
 }
 
 /// Lets the running calls finish before the process ends. Blocks for a second at most.

@@ -59,7 +59,8 @@ use parking_lot::Mutex;
 use peers::StatusCallHandler;
 pub use probe::{Probe, ProbeDeps};
 use problems::ProblemLog;
-pub use usage::{NodeUsage, UsageReport};
+use usage::starts::Starts;
+pub use usage::{NodeUsage, StartId, UsageReport, UsageStorage};
 use waxwing_base::types::Time;
 use waxwing_broker::{Broker, View};
 use waxwing_config::Faults;
@@ -104,6 +105,8 @@ pub struct StatusDeps {
     /// The certificate for browsers, if their port is on.
     pub web_tls: Option<WebTls>,
     pub control: ControlHandle,
+    /// `None` without a data directory and a database.
+    pub usage_storage: Option<UsageStorage>,
 }
 
 /// Cheap to clone.
@@ -131,6 +134,7 @@ struct StatusInner {
     overviews: Overviews,
     watched_namespaces: WatchedNamespaces,
     followed: FollowedTopics,
+    starts: Starts,
 }
 
 impl StatusHandle {
@@ -158,6 +162,7 @@ impl StatusHandle {
             overviews: Overviews::default(),
             watched_namespaces: WatchedNamespaces::default(),
             followed: FollowedTopics::default(),
+            starts: Starts::default(),
         });
         let handler = StatusCallHandler(Arc::downgrade(&shared));
         shared.deps.links.answer_status_calls(Arc::new(handler));

@@ -4,7 +4,7 @@
 //! The caller has checked the operator's rights. Members trust each other, so a request contains
 //! only the view to apply.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,8 +16,9 @@ use waxwing_link::{CallError, CallHandler};
 use waxwing_runtime::log;
 
 use super::overview::summary::NodeSummary;
+use super::usage::ledger::Index;
 use super::why::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
-use super::{Directory, NodeUsage, StatusHandle, StatusInner};
+use super::{Directory, NodeUsage, StartId, StatusHandle, StatusInner};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -34,6 +35,12 @@ pub(super) enum Call {
     Directory,
     /// The totals of one namespace, or of all.
     Usage { namespace: Option<String> },
+    /// The starts in the node's ledger of usage.
+    Starts,
+    /// The totals of one of these.
+    Start(StartId),
+    /// Add a start to the ledger.
+    KeepStart(Arc<NodeUsage>),
     /// Forget a member that is down or lost.
     Forget { node: String },
 }
@@ -48,6 +55,9 @@ pub(super) enum Reply {
     Disconnected(bool),
     Directory(Directory),
     Usage(NodeUsage),
+    Starts(Index),
+    Start(Option<Arc<NodeUsage>>),
+    Kept,
     /// Whether the node knew the member as down or lost.
     Forgotten(bool),
     Refused(String),
@@ -99,6 +109,12 @@ impl StatusHandle {
             Call::Clients(query) => Reply::Clients(Box::new(self.clients_here(&query).await)),
             Call::Topics(topics) => Reply::Topics(self.topics_here(&topics)),
             Call::Usage { namespace } => Reply::Usage(self.usage_here(namespace.as_deref())),
+            Call::Starts => Reply::Starts(self.shared.starts.index()),
+            Call::Start(id) => Reply::Start(self.shared.starts.get(&id)),
+            Call::KeepStart(start) => {
+                self.shared.starts.add(start);
+                Reply::Kept
+            }
             Call::Forget { node } => Reply::Forgotten(
                 NodeName::parse(&node).is_ok_and(|it| self.shared.deps.membership.forget(&it)),
             ),
@@ -131,32 +147,47 @@ impl StatusHandle {
         call: &Call,
         wait: Duration,
     ) -> Vec<(NodeName, Result<TimedReply, String>)> {
-        let payload = encode(call);
-        let (members, clock) = (self.shared.deps.membership.members(), self.shared.deps.clock);
-        // A call may need a new connection.
-        let wait = wait + self.shared.deps.links.margin() * 2;
-        let began = clock.now();
+        let (payload, members) = (encode(call), self.shared.deps.membership.members());
         let calls = members.live_peers().map(|member| {
             let (peer, payload) = (member.name.clone(), payload.clone());
             async move {
-                let call = self.shared.deps.links.call_status(&peer, payload);
-                let reply = match tokio::time::timeout(wait, call).await {
-                    Err(_) => Err(format!("no answer within {} ms", wait.as_millis())),
-                    Ok(Err(CallError::Unsupported)) => Err(TOO_OLD.to_owned()),
-                    Ok(Err(error)) => Err(error.to_string()),
-                    Ok(Ok(reply)) => match serde_json::from_slice(&reply) {
-                        Ok(Reply::Refused(why)) if why.starts_with(UNREADABLE) => {
-                            Err(TOO_OLD.to_owned())
-                        }
-                        Ok(Reply::Refused(why)) => Err(why),
-                        Ok(reply) => Ok((reply, clock.now() - began)),
-                        Err(error) => Err(format!("can't read its answer: {error}")),
-                    },
-                };
+                let reply = self.send_call(&peer, payload, wait).await;
                 (peer, reply)
             }
         });
         join_all(calls).await
+    }
+
+    /// Like `call_peers`, for one peer.
+    pub(super) async fn call_peer(
+        &self,
+        peer: &NodeName,
+        call: &Call,
+        wait: Duration,
+    ) -> Result<Reply, String> {
+        Ok(self.send_call(peer, encode(call), wait).await?.0)
+    }
+
+    async fn send_call(
+        &self,
+        peer: &NodeName,
+        payload: Bytes,
+        wait: Duration,
+    ) -> Result<TimedReply, String> {
+        let (links, clock) = (&self.shared.deps.links, self.shared.deps.clock);
+        // A call may need a new connection.
+        let (wait, began) = (wait + links.margin() * 2, clock.now());
+        match tokio::time::timeout(wait, links.call_status(peer, payload)).await {
+            Err(_) => Err(format!("no answer within {} ms", wait.as_millis())),
+            Ok(Err(CallError::Unsupported)) => Err(TOO_OLD.to_owned()),
+            Ok(Err(error)) => Err(error.to_string()),
+            Ok(Ok(reply)) => match serde_json::from_slice(&reply) {
+                Ok(Reply::Refused(why)) if why.starts_with(UNREADABLE) => Err(TOO_OLD.to_owned()),
+                Ok(Reply::Refused(why)) => Err(why),
+                Ok(reply) => Ok((reply, clock.now() - began)),
+                Err(error) => Err(format!("can't read its answer: {error}")),
+            },
+        }
     }
 }
 

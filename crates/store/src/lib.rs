@@ -27,6 +27,7 @@ pub enum Section {
     Notes = b'n',
     Occupancy = b'o',
     Relay = b'r',
+    Usage = b'u',
 }
 
 impl Section {

@@ -77,6 +77,8 @@ pub enum Task {
     Occupancy,
     /// Collects the state of all nodes while an operator looks at it.
     Overview,
+    /// Stores the usage of starts that have ended.
+    Usage,
     /// Records when messages of a topic arrive, for an operator who follows the topic.
     TopicFollower,
     FrontGrpc,
@@ -166,6 +168,7 @@ impl Task {
             | Self::IssuerKeys
             | Self::HandlerLeaves
             | Self::Occupancy
+            | Self::Usage
             | Self::Database(_)
             | Self::Probe
             | Self::SessionReaper
@@ -247,6 +250,7 @@ impl Task {
             Self::HandlerLeaves => "handler-leaves",
             Self::Occupancy => "occupancy",
             Self::Overview => "overview",
+            Self::Usage => "usage",
             Self::TopicFollower => "topic-follower",
             Self::FrontGrpc => "front-grpc",
             Self::FrontHttp => "front-http",

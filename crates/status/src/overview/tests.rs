@@ -235,7 +235,7 @@ fn headline_is_the_most_urgent_problem() {
             connections,
             ..NodeRow::default()
         };
-        let found = headline(&problems, &[node("a", 1_000), node("b", 204)]);
+        let found = headline(&problems, &[node("a", 1_000), node("b", 204)], &View::All);
         assert_eq!((&*found.level, &*found.text), (level, text));
         assert_eq!(found.next_step.is_empty(), level == "ok");
     }
@@ -249,10 +249,16 @@ fn headline_names_a_node_that_does_not_answer() {
         silence: "no answer within 700 ms".to_owned(),
         ..NodeRow::default()
     };
-    let found = headline(&[], &[node("ready")]);
+    let found = headline(&[], &[node("ready")], &View::All);
     let text = "No problem is known, but b sends no figures: no answer within 700 ms";
     assert_eq!((&*found.level, &*found.text), ("info", text));
-    assert_eq!(headline(&[], &[node("leaving")]).level, "ok");
+    assert_eq!(headline(&[], &[node("leaving")], &View::All).level, "ok");
+}
+
+#[test]
+fn headline_names_the_namespace_that_it_counts() {
+    let text = headline(&[], &[], &shop()).text;
+    assert_eq!(text, "All well: 0 nodes, 0 connections in the namespace shop");
 }
 
 #[test]
