@@ -23,6 +23,8 @@ use super::ControlHandle;
 const HISTORY_EVENTS_FORMAT: u16 = 3;
 /// The same for `state` in topic rules. The next format that changes the records is 5.
 pub(super) const TOPIC_STATE_FORMAT: u16 = 4;
+/// Every version that can link with this one reads this format.
+const LOWEST_FORMAT: u16 = TOPIC_STATE_FORMAT;
 
 /// Why the group cannot store something in a newer format.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -103,11 +105,7 @@ fn below(
     group_config: &GroupConfig,
     formats: &KnownFormats,
 ) -> Vec<String> {
-    // All versions read format 1.
-    if format <= 1 {
-        return Vec::new();
-    }
-    let reads = |member: &Member| member.control.map_or(1, |control| control.format);
+    let reads = |member: &Member| member.control.map_or(LOWEST_FORMAT, |control| control.format);
     let known: BTreeMap<&str, &Member> =
         members.iter().map(|member| (member.name.as_str(), member)).collect();
     let old = known.iter().filter(|(_, member)| reads(member) < format);
@@ -116,7 +114,7 @@ fn below(
         _ => (*name).to_owned(),
     });
     // A node that started after a member had died never sees that member.
-    let may_be_old = |id: &RaftId| formats.0.get(id).is_none_or(|reads| *reads < format);
+    let may_be_old = |id: &RaftId| *formats.0.get(id).unwrap_or(&LOWEST_FORMAT) < format;
     let in_group = group_config.members.iter().filter(|(id, _)| may_be_old(id));
     let in_group = in_group.map(|(_, member)| member.name.as_str());
     let unseen = in_group.filter(|name| !known.contains_key(name));
@@ -147,6 +145,7 @@ mod tests {
             control,
             rules: None,
             apps: None,
+            traits: Default::default(),
             me: name == "a",
             since: Time::ZERO,
             problem: None,
@@ -169,9 +168,9 @@ mod tests {
     #[test]
     fn every_member_must_read_a_new_format() {
         let mut members = vec![
-            member("a", MemberState::Ready, Some(2)),
-            member("b", MemberState::Ready, Some(1)),
-            member("c", MemberState::Down, Some(1)),
+            member("a", MemberState::Ready, Some(5)),
+            member("b", MemberState::Ready, Some(4)),
+            member("c", MemberState::Down, Some(4)),
             member("d", MemberState::Joining, None),
         ];
         let in_group = ["a", "b", "z"]
@@ -179,10 +178,10 @@ mod tests {
         let in_group: BTreeMap<_, _> = (1..).zip(in_group).collect();
         let mut group_config = GroupConfig { members: in_group, ..GroupConfig::default() };
         let formats = KnownFormats::default();
-        assert_eq!(below(2, &members, &group_config, &formats), ["b", "c (down)", "d", "z (gone)"]);
-        assert!(below(1, &members, &group_config, &formats).is_empty());
+        assert_eq!(below(5, &members, &group_config, &formats), ["b", "c (down)", "d", "z (gone)"]);
+        assert!(below(4, &members, &group_config, &formats).is_empty());
         members.truncate(1);
         group_config.members.retain(|_, member| member.name == "a");
-        assert!(below(2, &members, &group_config, &formats).is_empty());
+        assert!(below(5, &members, &group_config, &formats).is_empty());
     }
 }
