@@ -56,6 +56,10 @@ fn open(Call { deps, caller, request }: Call) -> Result<Response<Body>, Status> 
     };
     // A larger message ends the stream, so clients must know the limit before they send.
     response.headers_mut().insert(waxwing_proto::FRAME_MAX_HEADER, deps.limits.get().frame.into());
+    // A client that has named none doesn't know the default of its key.
+    if let Ok(namespace) = auth.namespace().as_str().parse() {
+        response.headers_mut().insert("waxwing-namespace", namespace);
+    }
     let (supervisor, task) = (deps.supervisor.clone(), Task::Session(format!("grpc {address}")));
     supervisor.spawn_session(task, run(deps, auth, address, reader, opened, pulse));
     Ok(response)
