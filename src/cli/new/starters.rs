@@ -53,6 +53,7 @@ static DJANGO: Starter = Starter {
         "teams/migrations/0001_initial.py",
         "teams/migrations/0002_report.py",
         "teams/migrations/0003_profile_answer.py",
+        "teams/migrations/0004_removal.py",
         "teams/migrations/__init__.py",
         "teams/models.py",
         "teams/static/style.css",
