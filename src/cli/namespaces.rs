@@ -175,7 +175,7 @@ pub(super) async fn run(args: NamespaceArgs, globals: &Globals) -> anyhow::Resul
             if rows.is_empty() && fresh != Some(false) {
                 print_notice(
                     globals,
-                    "there are no namespaces yet, so keys can be created for any name",
+                    "the cluster stores no namespaces that you may see; this list omits those of files",
                 );
             }
             Ok(())

@@ -308,7 +308,10 @@ impl BrokerError {
             Self::Forbidden(Right::Serve) => {
                 "this needs a key, not a token: use that of WAXWING_APP, or run: waxwing key create --serve PATTERN"
             }
-            Self::Forbidden(Right::Observe | Right::Admin) => {
+            Self::Forbidden(Right::Admin) => {
+                "use a key of waxwing key create --admin; give a command --cluster-secret-file FILE, or run it in the folder of waxwing dev"
+            }
+            Self::Forbidden(Right::Observe) => {
                 "use a key of waxwing key create --observe or --admin; give a command --cluster-secret-file FILE, or run it in the folder of waxwing dev"
             }
             Self::OtherUser => "connect again with the new token",

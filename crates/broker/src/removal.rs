@@ -81,8 +81,11 @@ impl Broker {
             let removal = self.removal(auth, request)?;
             let RemovalDeps { control, links } =
                 shared.removals.get().ok_or(BrokerError::Draining)?;
-            let lasts = control.is_durable() || shared.other_instances.get().is_some();
-            if !lasts && self.authenticator().requires_auth() {
+            if !self.authenticator().requires_auth() {
+                if let Some(member) = shared.membership.members().requiring_keys() {
+                    return Err(RemoveError::keys_required(&member.name));
+                }
+            } else if !control.is_durable() && shared.other_instances.get().is_none() {
                 return Err(RemoveError::not_durable());
             }
             let policy = self.authenticator().policy();

@@ -363,3 +363,20 @@ fn dial_override_needs_a_name_and_an_address() {
         assert!(dial(wrong).is_err(), "{wrong}");
     }
 }
+
+#[test]
+fn application_gets_a_data_directory_by_default() {
+    for (flag, value, expected) in [
+        ("cluster-name", "c", Some(".waxwing/data-c")),
+        ("name", "a", Some(".waxwing/data-waxwing-a")),
+        ("data-dir", "", None),
+        ("database-url", "postgres://localhost/shop", None),
+    ] {
+        let dir = tempfile::tempdir().expect("a directory");
+        let file = dir.path().join("waxwing.app.toml");
+        std::fs::write(&file, "[[app]]\nname = 'shop'").expect("write");
+        let given = Given::default().flag("app-file", file.to_str().expect("text"));
+        let given = given.env("WAXWING_CLUSTER_SECRET", &"s".repeat(32)).flag(flag, value);
+        assert_eq!(given.config().node.data_dir, expected.map(|it| dir.path().join(it)), "{flag}");
+    }
+}

@@ -66,8 +66,8 @@ BEGIN
   RETURN CASE WHEN s->name IS NULL THEN old ELSE (s->>name)::float8 END;
 END $$;
 
--- Adds or lifts a pause in the queues that match. The resume of a namespace or template also lifts
--- the wider pauses there, but no narrower one. That of the app lifts only its own.
+-- Adds or lifts a pause in the queues that match. Resuming a namespace or template also lifts
+-- wider pauses there, but keeps narrower ones. Resuming the app lifts only the app's pause.
 CREATE OR REPLACE FUNCTION waxwing._pause(in_namespace text, queue text, pause text, is_on boolean)
 RETURNS void LANGUAGE sql AS $$
   UPDATE waxwing.queues SET (pauses, paused) = (

@@ -1,4 +1,4 @@
-//! Who calls a gRPC method of operators, and which namespaces the caller may see.
+//! The caller of an operator's gRPC method, and the namespaces that the caller may see.
 
 use http::HeaderMap;
 use tonic::{Request, Status};

@@ -60,6 +60,7 @@ impl From<RemoveError> for ApiError {
             RemoveError::Failed { kind, code, message, hint } => {
                 let status = match kind {
                     RemoveFailure::Invalid => StatusCode::BAD_REQUEST,
+                    RemoveFailure::Forbidden => StatusCode::FORBIDDEN,
                     RemoveFailure::Precondition => StatusCode::CONFLICT,
                     RemoveFailure::Limit => StatusCode::TOO_MANY_REQUESTS,
                     RemoveFailure::Unavailable | RemoveFailure::Unknown => {

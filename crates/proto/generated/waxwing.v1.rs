@@ -4431,7 +4431,7 @@ pub mod control_client {
         }
         /// Sets or removes the rule of a namespace for one pattern of topics. The response comes when all
         /// live nodes apply the rules, or after 5 s. Fails with FAILED_PRECONDITION and the code
-        /// "old_members" if a node runs an earlier version that lacks rules, `history_events` or `state`.
+        /// "no_data_dir" if the rule has `join` or a handler, and no member has a data directory.
         pub async fn set_topic_rule(
             &mut self,
             request: impl tonic::IntoRequest<super::SetTopicRuleRequest>,
@@ -4781,7 +4781,7 @@ pub mod control_server {
         >;
         /// Sets or removes the rule of a namespace for one pattern of topics. The response comes when all
         /// live nodes apply the rules, or after 5 s. Fails with FAILED_PRECONDITION and the code
-        /// "old_members" if a node runs an earlier version that lacks rules, `history_events` or `state`.
+        /// "no_data_dir" if the rule has `join` or a handler, and no member has a data directory.
         async fn set_topic_rule(
             &self,
             request: tonic::Request<super::SetTopicRuleRequest>,

@@ -115,7 +115,7 @@ impl ServerContext for NodeContext<'_> {
             channels: router.topics,
             node_stats: Some(NodeStats {
                 patterns: router.patterns,
-                published: router.published,
+                published: router.published.saturating_sub(deps.status.probes_published()),
                 delivered: router.delivered,
             }),
         }

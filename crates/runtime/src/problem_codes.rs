@@ -75,7 +75,7 @@ problem_codes! {
         "No Raft leader has confirmed this node's keys for 10 seconds, and `security.stale_keys` is `refuse`. It rejects new clients with keys stored in the cluster.",
         "Start the missing voters. `waxwing control status` lists them. If all run, check this node's disk and network.";
     RULES_UNKNOWN = Error "rules_unknown",
-        "This node has no copy of the Raft state, so it may lack topic rules. It refuses the clients of namespaces that its access file does not name.",
+        "This node has no copy of the Raft state, so it may lack topic rules. It refuses users, and the clients of namespaces that its access file does not name. A node without access keys refuses all clients while another member requires keys.",
         "Start the missing nodes. If they are lost for good, see [A node without the rules](../operations.md#a-node-without-the-rules).";
     CERTIFICATE_EXPIRED = Error "certificate_expired",
         "The node's certificate, its authority or the certificate for browsers has expired.",
@@ -207,10 +207,10 @@ problem_codes! {
         "The application's file of a member has the same topic rules, but other values, such as origins, secrets or quotas.",
         "Give all nodes the same application's file and variables.";
     RULES_NOT_STORED = Warning "rules_not_stored",
-        "This node takes topic rules from the cluster and has no data directory. After a restart it needs a Raft quorum to serve clients. The rules are lost if all nodes restart at once.",
+        "This node takes topic rules from the cluster and has no data directory. After a restart it needs a Raft quorum to serve clients. The rules are lost if no member has a data directory.",
         "Give the node a `node.data_dir`, and restart it.";
     REMOVALS_NOT_STORED = Warning "removals_not_stored",
-        "No member has a data directory, and this node has no database. The tokens of removed users work again after a restart of the cluster.",
+        "No member has a data directory, and this node has no database. The cluster refuses to remove users, because a restart would undo that.",
         "Give the node a `node.data_dir` or a `database.url`, and restart it.";
     INSTANCES_OVERLAP = Warning "instances_overlap",
         "Nodes of this cluster use the same database without a link, as during a deployment on a platform. Presence does not cross, and only one instance grants leases.",

@@ -254,6 +254,11 @@ impl StatusHandle {
         }
     }
 
+    /// The node's own probes among the router's published messages.
+    pub fn probes_published(&self) -> u64 {
+        self.shared.probes.traffic().published
+    }
+
     fn probes(&self) -> &probe::ProbeCounter {
         &self.shared.probes
     }

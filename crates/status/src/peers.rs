@@ -65,7 +65,7 @@ pub(super) enum Reply {
 
 /// Begins the refusal of an unknown call. Released versions send this text, and no code.
 const UNREADABLE: &str = "can't read the call";
-const TOO_OLD: &str = "its version is too old to answer";
+pub(super) const TOO_OLD: &str = "its version is too old to answer";
 
 /// A reply, and the time that the call took.
 type TimedReply = (Reply, Duration);

@@ -1,6 +1,6 @@
 //! The Redis commands that the node has refused because it has only pub/sub.
 //!
-//! Invariant: the names come from the front's tables, so clients can't make the list grow further.
+//! Invariant: the list has at most `REFUSALS_MAX` entries, whatever clients send.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,13 +14,13 @@ use super::problems::{DetectedProblem, problem};
 
 /// The status names a command for this long after its last refusal.
 const REPORTED_FOR: Duration = Duration::from_secs(300);
+const REFUSALS_MAX: usize = 1_000;
 
-pub(super) type RefusedCommands = BTreeMap<&'static str, LastRefusal>;
+pub(super) type RefusedCommands = BTreeMap<(Namespace, &'static str), LastRefusal>;
 
 #[derive(Debug, Clone)]
 pub(super) struct LastRefusal {
     pub(super) at: Time,
-    pub(super) namespace: Namespace,
     pub(super) advice: &'static str,
 }
 
@@ -33,8 +33,16 @@ impl StatusHandle {
         advice: &'static str,
     ) {
         let at = self.shared.deps.clock.now();
-        let refusal = LastRefusal { at, namespace: namespace.clone(), advice };
-        let before = self.shared.refused_commands.lock().insert(command, refusal);
+        let (key, mut refused) =
+            ((namespace.clone(), command), self.shared.refused_commands.lock());
+        if refused.len() >= REFUSALS_MAX && !refused.contains_key(&key) {
+            refused.retain(|_, refusal| at < refusal.at + REPORTED_FOR);
+            if refused.len() >= REFUSALS_MAX {
+                return;
+            }
+        }
+        let before = refused.insert(key, LastRefusal { at, advice });
+        drop(refused);
         if before.is_none_or(|before| before.at + REPORTED_FOR <= at) {
             log::warn!(%command, %namespace, %advice, "refused a Redis command that is not pub/sub");
         }
@@ -43,15 +51,15 @@ impl StatusHandle {
 
 pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let mut by_namespace = BTreeMap::<_, Vec<_>>::new();
-    for (name, refusal) in &inputs.refused_commands {
+    for ((namespace, name), refusal) in &inputs.refused_commands {
         if inputs.now < refusal.at + REPORTED_FOR {
-            by_namespace.entry(refusal.namespace.as_str()).or_default().push((name, refusal));
+            by_namespace.entry(namespace.as_str()).or_default().push((name, refusal));
         }
     }
     for (namespace, refused) in by_namespace {
         let names: Vec<_> = refused.iter().map(|(name, _)| name.to_ascii_uppercase()).collect();
         let message = format!(
-            "this node has refused Redis commands that are not pub/sub, last in namespace {namespace}: {}",
+            "this node has refused Redis commands that are not pub/sub, in namespace {namespace}: {}",
             names.join(", ")
         );
         let last = refused.iter().map(|(_, refusal)| refusal).max_by_key(|refusal| refusal.at);

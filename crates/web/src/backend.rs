@@ -52,7 +52,8 @@ impl Caller {
         };
         let serves = grant.rules.allowed(Right::Serve).next().is_some();
         let is_backend = matches!(grant.principal, Principal::Key(_))
-            && (serves || grant.rules.allows(Action::Admin));
+            && (serves
+                || [Action::Admin, Action::Observe].into_iter().any(|it| grant.rules.allows(it)));
         if is_backend { Self::Backend } else { Self::Page }
     }
 }

@@ -114,7 +114,6 @@ impl Postgres {
     }
 }
 
-/// Returns the absolute path.
 /// Opens the log, waits until no other process has its lock, and empties it.
 async fn lock_log(path: &Path) -> anyhow::Result<File> {
     let log = File::options().create(true).append(true).mode(0o600).open(path);

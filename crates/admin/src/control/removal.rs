@@ -9,13 +9,12 @@ use waxwing_proto::v1::{
     DisconnectUserRequest, DisconnectUserResponse, RemoveUserRequest, RemoveUserResponse,
 };
 
-use super::{ControlService, author, check_keys, require_admin};
+use super::{ControlService, author, require_admin};
 
 pub(super) async fn remove_user(
     ControlService { deps, .. }: &ControlService,
     request: Request<RemoveUserRequest>,
 ) -> Result<Response<RemoveUserResponse>, Status> {
-    check_keys(deps)?;
     let (context, by) = (RequestContext::of(&request)?.clone(), author(&request));
     let unconfirmed = remove(deps, context.auth(), &by, context.namespace(), request.into_inner());
     let mut response = Response::new(RemoveUserResponse { unconfirmed: unconfirmed.await? });
@@ -58,6 +57,7 @@ async fn remove(
         RemoveError::Failed { kind, code, message, hint } => {
             let kind = match kind {
                 RemoveFailure::Invalid => Code::InvalidArgument,
+                RemoveFailure::Forbidden => Code::PermissionDenied,
                 RemoveFailure::Precondition => Code::FailedPrecondition,
                 RemoveFailure::Limit => Code::ResourceExhausted,
                 RemoveFailure::Unavailable => Code::Unavailable,

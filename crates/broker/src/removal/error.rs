@@ -1,5 +1,6 @@
 //! Why a user was not removed, in the same words for all fronts.
 
+use waxwing_base::types::NodeName;
 use waxwing_control::model::Refusal;
 use waxwing_control::model::refused_tokens::ListError;
 use waxwing_control::raft::calls::ProposalError;
@@ -17,6 +18,7 @@ pub enum RemoveError {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RemoveFailure {
     Invalid,
+    Forbidden,
     /// An operator must act first.
     Precondition,
     Limit,
@@ -29,6 +31,15 @@ pub enum RemoveFailure {
 impl RemoveError {
     pub(super) const fn bad_user(message: String) -> Self {
         Self::Failed { kind: RemoveFailure::Invalid, code: "bad_user", message, hint: "" }
+    }
+
+    pub(super) fn keys_required(member: &NodeName) -> Self {
+        Self::Failed {
+            kind: RemoveFailure::Forbidden,
+            code: "keys_required",
+            message: format!("node {member} requires access keys, and this node checks none"),
+            hint: "send the request with a key to that node",
+        }
     }
 
     pub(super) fn not_durable() -> Self {

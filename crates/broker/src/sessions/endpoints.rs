@@ -130,6 +130,7 @@ mod tests {
                 control: None,
                 rules: None,
                 apps: None,
+                traits: Default::default(),
                 me: *me,
                 since: Time::ZERO,
                 problem: None,

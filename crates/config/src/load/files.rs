@@ -223,8 +223,12 @@ impl Loading {
         }
         let Some(file) = security.app_file.as_ref() else { return };
         let Ok(file) = std::path::absolute(file) else { return };
-        let dir =
-            file.with_file_name(OWN_FOLDER).join(format!("data-{}-{}", cluster.name, node.name));
+        let name = match self.origins.of("node", "name") {
+            // A new container has another host name.
+            Origin::Host => format!("data-{}", cluster.name),
+            _ => format!("data-{}-{}", cluster.name, node.name),
+        };
+        let dir = file.with_file_name(OWN_FOLDER).join(name);
         let existing = dir.ancestors().find(|path| path.exists());
         let can_write = existing.is_some_and(|path| path.is_dir() && check_writable(path).is_ok());
         // A directory that exists has removals, so the node must fail if it can't use them.

@@ -68,7 +68,7 @@ pub(super) const KEYS: &[Key] = &[
         "security",
         "allow_anonymous",
         BOOL,
-        "Allow client ports without keys on addresses that other hosts can reach.",
+        "Allow client ports without keys on addresses that other hosts can reach, and beside members that require keys.",
         |c, v| v.boolean().map(|it| c.security.allow_anonymous = it),
         |c| Toml::Boolean(c.security.allow_anonymous),
     )

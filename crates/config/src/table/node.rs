@@ -45,7 +45,7 @@ pub(super) const KEYS: &[Key] = &[
         "node",
         "data_dir",
         "DIR",
-        "Directory for data that survives a restart: the highest incarnation, the control state, usage and stored history. Empty: in memory only. With an application's file and no database, the default is .waxwing/data-CLUSTER-NAME beside that file, if the node may write there.",
+        "Directory for data that survives a restart: the highest incarnation, the control state, usage and stored history. Empty: in memory only. With an application's file and no database, the default is a folder in .waxwing beside that file, if the node may write there.",
         |c, v| path(v).map(|it| c.node.data_dir = it),
         |c| shown_path(c.node.data_dir.as_ref()),
     )

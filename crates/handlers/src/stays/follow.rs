@@ -116,6 +116,7 @@ mod tests {
                 control: None,
                 rules: None,
                 apps: None,
+                traits: Default::default(),
                 me: number == me,
                 since: Time::ZERO,
                 problem: None,

@@ -52,6 +52,7 @@ mod tests {
             control: None,
             rules: None,
             apps: None,
+            traits: Default::default(),
             network: MemberNetwork { zone, is_slow, ..MemberNetwork::default() },
             me: false,
             since: Time::ZERO,

@@ -145,6 +145,7 @@ impl TestCluster {
                 control: None,
                 rules: None,
                 apps: None,
+                traits: Default::default(),
                 me: called == me,
                 since: Time::ZERO,
                 problem: None,

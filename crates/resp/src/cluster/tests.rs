@@ -18,6 +18,7 @@ fn members(rows: &[(&str, MemberState, &str)]) -> Members {
             control: None,
             rules: None,
             apps: None,
+            traits: Default::default(),
             me: index == 0,
             since: Time::ZERO,
             problem: None,

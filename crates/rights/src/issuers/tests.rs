@@ -108,6 +108,15 @@ fn entry_gives_rights_to_tokens_without_any() {
 }
 
 #[test]
+fn claims_lift_no_denial_of_the_entry() {
+    let policy = policy_of(&["secret_file = 'a'; deny_subscribe = ['staff:*']"], "");
+    let token = hs256("a", "", &claims(&json!({ "subscribe": ["*"] })));
+    let rules = policy.authenticate(token.as_bytes(), 1_000).unwrap().rules.clone();
+    assert!(rules.allows(Action::Subscribe(b"room")));
+    assert!(!rules.allows(Action::Subscribe(b"staff:1")));
+}
+
+#[test]
 fn forged_and_foreign_tokens_are_refused() {
     let (key, other) = (LoginKey::new("1"), LoginKey::new("1"));
     let policy = policy(&[&key]);

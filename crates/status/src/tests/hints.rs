@@ -143,8 +143,8 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.process.is_memory_short = true),
         found(|inputs| {
             let (at, advice) = (inputs.now, "run a Redis server for data");
-            let refusal = crate::redis::LastRefusal { at, namespace: Default::default(), advice };
-            inputs.refused_commands.insert("get", refusal);
+            let refusal = crate::redis::LastRefusal { at, advice };
+            inputs.refused_commands.insert((Default::default(), "get"), refusal);
         }),
         found(|inputs| inputs.process.open_fds = Some(950)),
         found(|inputs| inputs.sessions.attached = 99_000),

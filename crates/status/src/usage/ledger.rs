@@ -58,7 +58,12 @@ impl Ledger {
         while self.0.len() > STARTS_MAX
             || self.iter().map(|start| start.namespaces.len()).sum::<usize>() > ROWS_MAX
         {
-            let first = self.iter().min_by_key(|it| it.since.as_str().max(&it.until));
+            // An open start has no rows.
+            let has_too_many = self.0.len() > STARTS_MAX;
+            let first = self
+                .iter()
+                .filter(|it| has_too_many || it.is_final())
+                .min_by_key(|it| it.since.as_str().max(&it.until));
             first.map(|it| it.id()).and_then(|id| self.0.remove(&id));
         }
         self.0.contains_key(&id)
@@ -108,6 +113,14 @@ mod tests {
             assert_eq!(ledger.add(added), changes);
             assert_eq!(ledger.get(&id).unwrap().namespaces.len(), rows);
         }
+    }
+
+    #[test]
+    fn many_rows_displace_no_open_start() {
+        let mut ledger = Ledger::default();
+        ledger.add(start(0, None, 0));
+        (1..4).for_each(|at| assert!(ledger.add(start(at, Some(at + 1), ROWS_MAX / 2))));
+        assert_eq!(Vec::from_iter(ledger.iter().map(|it| &*it.since)), ["0000", "0002", "0003"]);
     }
 
     #[test]

@@ -18,7 +18,7 @@ use waxwing_runtime::log;
 use super::ledger::{Index, Ledger, StartId};
 use super::{NodeUsage, UsageStorage, WAIT};
 use crate::StatusHandle;
-use crate::peers::{Call, Reply};
+use crate::peers::{Call, Reply, TOO_OLD};
 
 /// The pause before the node tries a failing storage again.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -126,16 +126,21 @@ impl StatusHandle {
         if has_totals && !is_stored && !given.contains(&Ok(Some(()))) {
             match stored {
                 Ok(()) => {
-                    log::info!("the usage of this node is lost, because no peer or disk has it")
+                    log::info!(
+                        "the usage of this node is lost, because no peer or disk has it; set node.data_dir"
+                    );
                 }
-                Err(error) => log::warn!(error, "the usage of this node is lost"),
+                Err(error) => log::warn!(
+                    error,
+                    "the usage of this node is lost; check the data directory or the database"
+                ),
             }
         }
     }
 
     /// `None` if the peer has not taken all final totals.
     async fn give_ledger(&self, peer: &NodeName) -> Option<()> {
-        let known = self.index_of(peer).await?;
+        let known = self.index_of(peer).await.ok()?;
         let ledger = self.shared.starts.ledger();
         let mut lacking = Vec::from_iter(ledger.iter().filter(|start| {
             !known.iter().any(|(id, is_final)| *id == start.id() && *is_final >= start.is_final())
@@ -151,7 +156,11 @@ impl StatusHandle {
     /// Copies the starts that this node lacks. A node of 0.7.0 has no ledger.
     pub(super) async fn copy_ledger(&self, peer: &NodeName) -> Result<(), String> {
         let starts = &self.shared.starts;
-        for (id, is_final) in self.index_of(peer).await.unwrap_or_default() {
+        let index = match self.index_of(peer).await {
+            Err(why) if why == TOO_OLD => Index::new(),
+            other => other?,
+        };
+        for (id, is_final) in index {
             if !starts.ledger.lock().lacks(&id, is_final) {
                 continue;
             }
@@ -166,10 +175,10 @@ impl StatusHandle {
         Ok(())
     }
 
-    async fn index_of(&self, peer: &NodeName) -> Option<Index> {
-        match self.call_peer(peer, &Call::Starts, WAIT).await {
-            Ok(Reply::Starts(index)) => Some(index),
-            _ => None,
+    async fn index_of(&self, peer: &NodeName) -> Result<Index, String> {
+        match self.call_peer(peer, &Call::Starts, WAIT).await? {
+            Reply::Starts(index) => Ok(index),
+            _ => Err("it sent another answer".to_owned()),
         }
     }
 }

@@ -36,7 +36,7 @@ _FINAL = (
     StatusCode.OUT_OF_RANGE,
     StatusCode.UNIMPLEMENTED,
 )
-_FINAL_CODES = ("not_held", "control_full", "frame_too_large", "old_members", "too_many_removals")
+_FINAL_CODES = ("not_held", "control_full", "frame_too_large", "no_data_dir", "too_many_removals")
 #: The codes if a proxy denies access. gRPC gives the HTTP statuses 403 and 401 these names too.
 _DENIALS = {
     StatusCode.PERMISSION_DENIED: "forbidden",

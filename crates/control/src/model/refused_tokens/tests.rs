@@ -89,7 +89,8 @@ fn full_list_has_room_after_its_entries_expire() {
     for (of, entries, has_room) in [
         ("acme", 11, true),
         ("acme", 12, false),
-        ("acme-2", 12, false),
+        ("acme-2", 12, true),
+        ("acme-2", 14, false),
         ("shop", 12, true),
         ("shop", 16, false),
     ] {
@@ -117,7 +118,7 @@ fn lists_have_room_for_the_documented_number() {
         let removal = Removal { namespace: "tenant-700".into(), user, topic: Some(topic), ..times };
         *lens.entry(removal.field()).or_default() += encode(&removal.stored()).len() + 1;
     }
-    assert!(lens.values().all(|len| *len < super::SHARE_LEN_MAX));
+    assert!(lens.values().all(|len| *len < super::NAMESPACE_LEN_MAX));
 }
 
 #[test]

@@ -122,6 +122,7 @@ fn member(letter: char, address: &str, me: bool) -> Member {
         control: None,
         rules: None,
         apps: None,
+        traits: Default::default(),
         me,
         since: Time::ZERO,
         problem: None,
