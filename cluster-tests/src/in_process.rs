@@ -6,6 +6,7 @@ use std::ops::Deref;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use tempfile::TempDir;
 use tonic::transport::Channel;
 use waxwing::proxy::{FaultTarget, ProxyHandle};
 use waxwing_base::types::{Namespace, Topic};
@@ -26,11 +27,20 @@ use crate::proxy_mesh::ProxyMesh;
 use crate::wait::{self, TIMEOUT, until, within};
 use crate::{check, cli, client, http};
 
+/// The data directory that stands for a temporary one.
+const TEMPORARY_DIR: &str = "(temporary)";
+
+/// Gives the node a data directory that ends with it. A removal or a rule for joins needs one.
+pub fn give_disk(config: &mut Config) {
+    config.node.data_dir = Some(TEMPORARY_DIR.into());
+}
+
 /// A running node. Dropping it stops the node without notice to its peers.
 #[derive(Debug)]
 pub struct TestNode {
     node: Node,
     handle: NodeHandle,
+    _dir: Option<TempDir>,
 }
 
 impl TestNode {
@@ -65,8 +75,11 @@ impl TestNode {
                 *address = reserve_tcp();
             }
         }
+        let temporary = config.node.data_dir.take_if(|dir| dir.ends_with(TEMPORARY_DIR));
+        let dir = temporary.map(|_| tempfile::tempdir().expect("a temporary directory"));
+        config.node.data_dir = config.node.data_dir.or_else(|| Some(dir.as_ref()?.path().into()));
         let node = Node::start(config, LogLevel::detached()).await.expect("the node starts");
-        Self { handle: node.handle(), node }
+        Self { handle: node.handle(), node, _dir: dir }
     }
 
     pub fn handle(&self) -> NodeHandle {

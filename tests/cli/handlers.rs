@@ -102,7 +102,7 @@ fn sample_call_explains_the_answer() {
     assert_eq!(answer["response"]["reason"], "members");
     assert_eq!(result["request"]["topic"], "test");
     let ran = backend.test("/typo", HANDLER_SECRET, &[]);
-    assert!(ran.code == 0 && ran.stderr.contains(": allowed, effect;"), "{}", ran.stderr);
+    assert!(ran.code == 1 && ran.stderr.contains(": allowed, effect;"), "{}", ran.stderr);
 }
 
 #[test]

@@ -30,6 +30,8 @@ pub(crate) enum Key {
     Other,
     /// Serves nothing, and has the right `admin`.
     Admin,
+    /// Serves nothing, and has the right `observe`.
+    Meter,
 }
 
 impl Key {
@@ -41,7 +43,7 @@ impl Key {
         let (namespace, serve) = match self {
             Self::Backend => ("default", "'*'"),
             Self::Mailer => ("default", "'jobs:mail'"),
-            Self::Page | Self::Admin => ("default", ""),
+            Self::Page | Self::Admin | Self::Meter => ("default", ""),
             Self::Other => ("other", "'*'"),
         };
         let (id, text) = self.generate();
@@ -50,7 +52,7 @@ impl Key {
             "[[key]]\nid = '{id}'\nnamespace = '{namespace}'\nhash = '{hash}'\n\
              publish = ['*']\nsubscribe = ['*']\nserve = [{serve}]\nobserve = {}\n\
              admin = {}\n",
-            matches!(self, Self::Backend | Self::Admin),
+            matches!(self, Self::Backend | Self::Admin | Self::Meter),
             matches!(self, Self::Admin)
         )
     }
@@ -156,8 +158,9 @@ impl Handler {
     /// `game:*` and `table:*` have state, and the handler also receives the joins of `table:*`.
     /// The history of `stored:*` is stored.
     pub(crate) fn config(&self, name: &str, database: &str) -> Config {
-        let keys =
-            [Key::Backend, Key::Mailer, Key::Page, Key::Other, Key::Admin].map(Key::entry).concat();
+        let keys = [Key::Backend, Key::Mailer, Key::Page, Key::Other, Key::Admin, Key::Meter]
+            .map(Key::entry)
+            .concat();
         let handler = format!(
             "handler = {{ url = 'http://{}/waxwing', secret_file = 'secret', timeout = '8s' }}",
             self.backend.address()

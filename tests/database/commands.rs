@@ -203,3 +203,60 @@ async fn filters_find_and_change_many_jobs() {
     }
     assert_eq!(folder.json("job list"), json!([]));
 }
+
+#[tokio::test]
+async fn pause_covers_app_and_resume_keeps_others() {
+    let postgres = Postgres::start_empty().await;
+    let folder = Folder::of(&postgres);
+    folder
+        .write("waxwing.app.toml", &format!("{APP}[[app]]\nname = 'blog'\nnamespaces = ['blog']"));
+    folder.run("database migrate", 0);
+    // The last tenant has its first job during the pause.
+    let mut tenants = vec!["blog", "shop", "team-1", "team-2"];
+    for (line, expected) in [
+        ("-n team-1 --pause", &["team-1"][..]),
+        ("--pause", &["shop", "team-1", "team-2", "team-3"]),
+        ("-n team-2 --resume", &["shop", "team-1", "team-3"]),
+        ("--resume", &["team-1"]),
+        ("--namespaces team-* --pause", &["team-1", "team-2", "team-3"]),
+        ("--resume", &["team-1", "team-2", "team-3"]),
+        ("--namespaces team-* --resume", &["team-1"]),
+        ("-n team-1 --resume", &[]),
+    ] {
+        let (_, notices) = folder.run(&format!("queue set other {line}"), 0);
+        assert_eq!(
+            notices.contains("in the namespaces shop, team-*"),
+            !line.contains(' '),
+            "{notices}"
+        );
+        assert_eq!(notices.contains("stays paused in team-"), line == "--resume", "{notices}");
+        tenants.extend((line == "--pause").then_some("team-3"));
+        let is_paused = |tenant: &&str| {
+            folder.run(&format!("job add other welcome -n {tenant}"), 0);
+            let queues = folder.json(&format!("queue list -n {tenant}"));
+            queues
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|it| it["name"] == "other" && it["paused"] == true)
+        };
+        assert_eq!(Vec::from_iter(tenants.iter().copied().filter(is_paused)), expected, "{line}");
+    }
+}
+
+#[tokio::test]
+async fn pauses_of_schema_5_stay_until_their_resume() {
+    let postgres = Postgres::start_empty().await;
+    let (folder, sql) = (Folder::of(&postgres), postgres.connect().await);
+    sql.run(include_str!("../../testdata/schemas/5.sql")).await;
+    sql.run(
+        r#"SELECT waxwing.queue_set('team-1', 'mail', '{}'), waxwing.queue_set(n, 'mail', '{"paused": true}')
+        FROM unnest('{team-*,shop}'::text[]) n"#,
+    )
+    .await;
+    folder.run("database migrate", 0);
+    let paused = "SELECT namespace FROM waxwing.queues WHERE paused ORDER BY 1";
+    assert_eq!(sql.column(paused).await, ["shop", "team-*", "team-1"]);
+    folder.run("queue set mail --namespaces team-* --resume", 0);
+    assert_eq!(sql.column(paused).await, ["shop"]);
+}

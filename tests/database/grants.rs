@@ -139,3 +139,15 @@ async fn triggers_give_no_further_rights() {
     let expected = [r#"my_shop {"author":"shop"}"#, r#"my_shop {"author":"guest"}"#];
     assert_eq!(owner.column(outbox).await, expected);
 }
+
+#[tokio::test]
+async fn narrower_grant_needs_the_end_of_watches() {
+    let (_postgres, owner, shop) = start().await;
+    shop.run("CREATE TABLE orders (id int, team text)").await;
+    shop.run("SELECT waxwing.watch('orders', 't', namespace => 'team-{team}')").await;
+    owner.run(r#"SELECT waxwing.allow('shop', '["team-*"]')"#).await;
+    let narrow = r#"SELECT waxwing.allow('shop', '["team-1"]')"#;
+    assert_contains(owner.error(narrow).await, &["WX409", "orders", "unwatch"]);
+    shop.run("SELECT waxwing.unwatch('orders', 't')").await;
+    owner.run(narrow).await;
+}

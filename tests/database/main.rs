@@ -25,6 +25,7 @@ mod platform;
 mod restore;
 mod rounds;
 mod schema;
+mod scope;
 mod state;
 mod state_operators;
 mod status;

@@ -11,6 +11,7 @@ use cluster_tests::process::{Process, tail};
 use cluster_tests::sse::EventSource;
 use cluster_tests::wait::{eventually, until};
 use cluster_tests::{cli, http};
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use waxwing_rights::derive::ClusterSecret;
@@ -155,6 +156,10 @@ async fn key_that_serves_nothing_is_no_backend() {
     for (key, expected) in [(Key::Page, 404), (Key::Mailer, 200)] {
         assert_eq!(http::exchange(port, line, &bearer(&key.text()), body).await.0, expected);
     }
+    let meter = bearer(&Key::Meter.text());
+    for (line, expected) in [("GET /status/usage", 200), ("GET /status", 403)] {
+        assert_eq!(http::exchange(port, line, &meter, "").await.0, expected, "{line}");
+    }
 }
 
 #[tokio::test]
@@ -206,6 +211,22 @@ async fn instances_start_together_and_stay_apart() {
         let status: Value = serde_json::from_str(&status.unwrap().body).unwrap();
         assert_eq!(status["members"].as_array().map(Vec::len), Some(1), "{status}");
     }
+}
+
+#[tokio::test]
+async fn database_keeps_usage_of_drained_instance() {
+    let platform = Platform::new().await;
+    let (mut first, port) = platform.start(&[]).await;
+    let (line, body) = OF_BACKENDS[0];
+    assert_eq!(http::exchange(port, line, &backend(), body).await.0, 200);
+    first.signal(Signal::SIGTERM);
+    until("the instance has ended", async || first.exited().is_some()).await;
+
+    let (_second, port) = platform.start(&[]).await;
+    let usage = http::request(port, "GET /status/usage", &bearer(&secret().admin_key()), "").await;
+    let usage: Value = serde_json::from_str(&usage.unwrap().body).unwrap();
+    assert_eq!(usage["namespaces"]["default"]["published"], 1, "{usage}");
+    assert_eq!(usage["lost"], json!([]), "{usage}");
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use cluster_tests::caller::Caller;
-use cluster_tests::in_process::Cluster;
+use cluster_tests::in_process::{Cluster, give_disk};
 use cluster_tests::live::{Page, merge, sign};
 use cluster_tests::ports::reserve_tcp;
 use cluster_tests::rng::Rng;
@@ -76,6 +76,7 @@ impl Site {
             config.security.access = Some(self.policy(AccessPolicy::default(), file));
             config.listen.web = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
             config.cluster.expect = names.len();
+            give_disk(&mut config);
             config
         };
         names.iter().map(config).collect()

@@ -180,7 +180,7 @@ def test_commit_hooks_of_list_keep_their_tenants(monkeypatch: pytest.MonkeyPatch
     assert [len(fake.messages_of(it)) for it in ("acme", "other", "default")] == [1, 1, 0]
 
 
-def test_commit_hook_of_first_render_keeps_its_tenant() -> None:
+def test_first_render_commit_hook_keeps_tenant() -> None:
     class LateAnnouncer(Live):
         def render(self) -> str:
             transaction.on_commit(announce)

@@ -1,5 +1,6 @@
 //! Each port uses the namespace and the `waxwing-*` headers of a request, or refuses the request.
 
+use cluster_tests::browser::sign_token;
 use cluster_tests::grpc::{code, to};
 use cluster_tests::http::exchange;
 use cluster_tests::redis::Redis;
@@ -13,6 +14,7 @@ use tonic::transport::Channel;
 use waxwing_proto::v1;
 use waxwing_proto::v1::control_client::ControlClient;
 use waxwing_proto::v1::pub_sub_client::PubSubClient;
+use waxwing_runtime::supervise::Clock;
 
 use super::{AppNode, key, secret};
 
@@ -191,6 +193,33 @@ async fn long_polling_keeps_its_first_namespace() {
 }
 
 #[tokio::test]
+async fn operator_deletes_messages_of_a_tenants_user() {
+    let file = [FILE, b"[[app.rule]]\npattern = \"room\"\nhistory = \"10 5m\"\n"].concat();
+    let node = AppNode::start(&file).await;
+    let now = Clock::new().unix_ms() / 1_000;
+    for namespace in ["t-1", "t-2"] {
+        let claims = json!({"iss": "shop", "aud": "waxwing", "sub": "ann", "iat": now,
+            "exp": now + 600, "namespace": namespace, "publish": ["room"]});
+        let token = sign_token(&secret().app_secret("shop", 1).token_secret(), &claims);
+        let headers =
+            format!("authorization: Bearer {token}\r\ncontent-type: application/json\r\n");
+        let line = "POST /api/broadcast/room/events/e";
+        assert_eq!(exchange(node.web, line, &headers, "1").await.0, 202);
+    }
+    let delete = ["history", "delete", "--user", "ann", "-n", "t-1"];
+    assert_eq!(
+        node.run(&secret().admin_key(), &delete).stderr,
+        "deleted 1 message
+"
+    );
+    for (namespace, kept) in [("t-1", 0), ("t-2", 1)] {
+        let (_, page) =
+            node.call(&key("shop", 1), namespace, "GET /v1/topics/room/history", "").await;
+        assert_eq!(body_of(&page)["messages"].as_array().unwrap().len(), kept, "{page}");
+    }
+}
+
+#[tokio::test]
 async fn operator_stays_in_the_named_namespace() {
     let (node, admin) = (AppNode::start(FILE).await, secret().admin_key());
     let _streams = [node.follow("", "").await, node.follow("", TENANT).await];
@@ -207,7 +236,6 @@ async fn operator_stays_in_the_named_namespace() {
     let created = control.create_key(create).await.unwrap().into_inner().key.unwrap();
     assert_eq!(created.namespace, "t-1");
     for line in [
-        &format!("sessions info {session}"),
         &format!("sessions kill {session}"),
         &format!("key revoke {}", created.id),
         "namespace update t-1 --sessions 1",
@@ -216,6 +244,7 @@ async fn operator_stays_in_the_named_namespace() {
     ] {
         run(&format!("{line} -n t-2")).expect_error(1, "also names t-1");
     }
+    run(&format!("sessions info {session} -n t-2")).expect_error(1, "no session has");
 
     let (why, end) =
         (format!("GET /status/why?about={session}"), json!({ "session": session }).to_string());

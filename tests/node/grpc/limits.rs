@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster_tests::grpc::names;
 use cluster_tests::in_process::TestNode;
 use cluster_tests::wait::{until, within};
-use waxwing_broker::SessionFilter;
+use waxwing_broker::{SessionFilter, View};
 use waxwing_config::Limits;
 use waxwing_proto::v1;
 use waxwing_proto::v1::pub_sub_client::PubSubClient;
@@ -36,7 +36,8 @@ async fn node_stops_reading_if_client_does_not_read() {
         assert!(sent < 5_000, "the node still reads after {sent} requests");
     }
     let broker = node.broker().clone();
-    let (sessions, _) = broker.list(&SessionFilter { limit: 1, ..SessionFilter::default() });
+    let (sessions, _) =
+        broker.list(&SessionFilter { limit: 1, ..SessionFilter::default() }, &View::All);
     let waiting = sessions[0].mailbox.bytes;
     assert!(waiting < mailbox + (1 << 20), "{waiting} bytes wait after {sent} requests");
 }

@@ -55,10 +55,7 @@ async fn leases_need_right_and_belong_to_namespace() {
     let of_acme = Caller { namespace: Some("acme"), ..Caller::with_key(&admin) };
     let mut admin = Leases::of(&of_acme, &node).await;
     assert_eq!(admin.list("", 0).await.unwrap(), (job, 1));
-    assert_eq!(
-        code(&admin.acquire(acquire_request("job:1")).await.unwrap_err()),
-        "other_namespace"
-    );
+    assert_eq!(code(&admin.acquire(acquire_request("job:1")).await.unwrap_err()), "forbidden");
     let other_client = Caller { namespace: Some("acme"), ..Caller::with_key(&other) };
     let mut other_client = Leases::of(&other_client, &node).await;
     for rejected in [

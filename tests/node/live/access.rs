@@ -46,12 +46,14 @@ async fn forged_or_foreign_seal_is_ignored() {
         assert_eq!(count_with(&site, &token(part, claims), &seal).await, expected, "{case}");
     }
     let text = seal.as_str().unwrap();
-    let flipped = format!("{}{}", if text.starts_with('A') { 'B' } else { 'A' }, &text[1..]);
-    let changed = text.replace(":1}", ":9}");
-    assert_ne!(changed, text);
-    let forged = json!([flipped, changed, text[..9], "", "🐦".repeat(30), r#"{"count":9}"#]);
-    for seal in forged.as_array().unwrap() {
-        assert_eq!(count_with(&site, &counter("ann"), seal).await, 0, "{seal}");
+    assert!(text.starts_with("2.") && !text.contains("count"), "{text}");
+    for seal in [&text[..9], &text[..text.len() - 4], "2.🐦", r#"{"count":9}"#] {
+        assert_eq!(count_with(&site, &counter("ann"), &json!(seal)).await, 0, "{seal}");
+    }
+    for seal in [text.replacen('2', "3", 1), "🐦".repeat(30)] {
+        let mut page = Page::connect(site.web("a")).await;
+        let joined = page.join_with(&counter("ann"), json!({ "seal": seal })).await;
+        assert_eq!(joined, Err("error: unknown_seal".to_owned()), "{seal}");
     }
     // The longest seal fits into the first frame of a connection.
     let mut page = site.open(&counter("ann")).await;

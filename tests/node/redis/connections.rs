@@ -7,6 +7,7 @@ use cluster_tests::redis::{Redis, Reply, array, command};
 use cluster_tests::wait::{until, within};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
+use waxwing_broker::{SessionFilter, View};
 use waxwing_client::Event;
 use waxwing_config::{Config, OnGap, Secret};
 use waxwing_node::NodeHandle;
@@ -127,7 +128,7 @@ async fn only_slow_client_is_disconnected() {
         assert!(
             sent < 4_000,
             "the slow client is still connected: {:?}",
-            handle.broker().list(&waxwing_broker::SessionFilter { limit: 9, ..Default::default() })
+            handle.broker().list(&SessionFilter { limit: 9, ..Default::default() }, &View::All)
         );
     }
     publisher.wait_for_reply(&[b"PUBLISH", b"c", b"x"], b":1\r\n").await;
@@ -145,11 +146,10 @@ async fn closed_connections_receive_their_last_replies() {
     second.expect_reply(&[b"PING"], b"+PONG\r\n").await;
     let third = Redis::connect(&handle).await;
     assert_eq!(third.rest().await, b"-ERR max number of clients reached\r\n");
-    let (listed, total) = handle.broker().list(&waxwing_broker::SessionFilter {
-        front: "redis".to_owned(),
-        limit: 10,
-        ..Default::default()
-    });
+    let (listed, total) = handle.broker().list(
+        &SessionFilter { front: "redis".to_owned(), limit: 10, ..Default::default() },
+        &View::All,
+    );
     assert_eq!((listed.len(), total), (2, 2));
     assert!(listed.iter().any(|session| session.client == "one"));
     assert_eq!(handle.status().report().sessions.redis, 2);

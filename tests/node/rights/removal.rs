@@ -7,8 +7,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use cluster_tests::browser::Browser;
 use cluster_tests::caller::{Action, Caller};
 use cluster_tests::grpc::{Session, code};
-use cluster_tests::in_process::{Cluster, TestNode, topic, wait_for_quorum};
+use cluster_tests::in_process::{Cluster, TestNode, give_disk, topic, wait_for_quorum};
 use cluster_tests::sse::EventSource;
+use cluster_tests::wait::{eventually, until};
 use serde_json::{Value, json};
 use waxwing_node::NodeHandle;
 use waxwing_proto::v1;
@@ -37,6 +38,7 @@ async fn cluster() -> (Cluster, Caller) {
     keys.entries.push(RULES.to_owned());
     let cluster = Cluster::start_with(&["a", "b"], |config| {
         (config.security.access, config.cluster.expect) = (Some(keys.access()), 2);
+        give_disk(config);
         config.listen.web = Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
     })
     .await;
@@ -195,7 +197,9 @@ async fn removal_needs_key_that_serves_the_topics() {
         .map(|rights| Caller::with_key(&keys.add("acme-1", rights)));
     let page = Caller::with_key(&token("ann", BACKEND));
     let elsewhere = Caller { namespace: Some("acme-2"), ..all.clone() };
-    let node = TestNode::ready(keys.config("a")).await;
+    let mut config = keys.config("a");
+    give_disk(&mut config);
+    let node = TestNode::ready(config).await;
     wait_for_quorum(&node).await;
     for (caller, user, topic, expected) in [
         (&rooms, "ann", Some("room:1"), ""),
@@ -218,6 +222,70 @@ async fn removal_needs_key_that_serves_the_topics() {
     for body in [r#"{"user":"ann","topics":["a"]}"#, r#"{"user":"ann","refuse_for":"5"}"#] {
         assert_eq!(all.http(&node, "POST", "/v1/remove", body).await.0, 400, "{body}");
     }
+}
+
+#[tokio::test]
+async fn cluster_without_disk_refuses_removals_and_join_rules() {
+    let mut keys = tokens::keys();
+    let admin = Caller::with_key(&keys.add("acme-1", "admin = true"));
+    let node = TestNode::ready(keys.config("a")).await;
+    wait_for_quorum(&node).await;
+    let (status, answer) = admin.http(&node, "POST", "/v1/remove", r#"{"user":"ann"}"#).await;
+    assert!(status == 409 && answer.contains("--data-dir"), "{answer}");
+
+    let mut control = ControlClient::new(admin.service(&node).await);
+    let namespace = "acme-1".to_owned();
+    let request = v1::CreateNamespaceRequest { name: namespace.clone(), quota: None };
+    control.create_namespace(request).await.unwrap();
+    for (join, expected) in [("off", Err("no_data_dir".to_owned())), ("token", Ok(()))] {
+        let (pattern, join) = ("room:*".to_owned(), Some(join.to_owned()));
+        let rule = Some(v1::TopicRule { pattern, join, ..Default::default() });
+        let request = v1::SetTopicRuleRequest { namespace: namespace.clone(), rule, remove: false };
+        let set = control.set_topic_rule(request).await;
+        assert_eq!(set.map(drop).map_err(|status| code(&status)), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_without_app_file_learns_missed_removal_first() {
+    let (dir, mut keys) = (tempfile::tempdir().unwrap(), tokens::keys());
+    let backend = Caller::with_key(&keys.add("acme-1", BACKEND));
+    keys.entries.push("[[namespace]]\nname = \"acme-1\"\n".to_owned());
+    let config = |name: &str| {
+        let mut config = keys.config(name);
+        (config.node.data_dir, config.cluster.expect) = (Some(dir.path().join(name)), 3);
+        std::fs::create_dir_all(dir.path().join(name)).unwrap();
+        config
+    };
+    let mut cluster = Cluster::of(["a", "b", "c"].map(config)).await;
+    cluster
+        .eventually("all nodes vote", |node| {
+            node.control().report().group.is_some_and(|it| it.voter)
+        })
+        .await;
+    let (a, ann) = (cluster.node("a"), Caller::with_key(&token("ann", ALL)));
+    // The disk of `c` is written, so the node does not wait for a copy.
+    remove(&backend, &a, &json!({ "user": "bob" })).await;
+    cluster.kill("c").await;
+    let body = json!({ "user": "ann" }).to_string();
+    until("a and b store the removal", async || {
+        backend.http(&a, "POST", "/v1/remove", &body).await.0 == 200
+    })
+    .await;
+
+    // A copy of the directory has what a killed process leaves.
+    let (mut again, copy) = (config("c"), tempfile::tempdir().unwrap());
+    std::fs::copy(dir.path().join("c/control.redb"), copy.path().join("control.redb")).unwrap();
+    again.node.data_dir = Some(copy.path().to_owned());
+    cluster.join(again).await;
+    let c = cluster.node("c");
+    let first_decision = eventually("c decides", async || {
+        match ann.http(&c, "GET", "/v1/topics/room/presence", "").await {
+            (503, answer) => Err(answer),
+            (status, _) => Ok(status),
+        }
+    });
+    assert_eq!(first_decision.await, 401);
 }
 
 /// The node requires no keys, as under `waxwing dev` without a file.

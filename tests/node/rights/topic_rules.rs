@@ -2,7 +2,7 @@
 
 use cluster_tests::caller::{Action, Caller, Service};
 use cluster_tests::grpc::{Session, code};
-use cluster_tests::in_process::{Cluster, TestNode};
+use cluster_tests::in_process::{Cluster, TestNode, give_disk};
 use tonic::{Code, Status};
 use waxwing_control::model::ControlState;
 use waxwing_node::NodeHandle;
@@ -17,6 +17,7 @@ async fn cluster() -> (Cluster, ControlClient<Service>) {
     let admin = Caller::with_key(&keys.add("default", "admin = true"));
     let cluster = Cluster::start_with(&["a", "b"], |config| {
         (config.security.access, config.cluster.expect) = (Some(keys.access()), 2);
+        give_disk(config);
     })
     .await;
     cluster.eventually("all nodes know the leader", |node| node.control().is_led()).await;
@@ -76,7 +77,9 @@ async fn access_file_overrides_rules_of_the_cluster() {
     let mut keys = Keys::default();
     let admin = Caller::with_key(&keys.add("default", "admin = true"));
     keys.entries.push("[[namespace]]\nname = \"default\"\n".to_owned());
-    let node = TestNode::ready(keys.config("a")).await;
+    let mut config = keys.config("a");
+    give_disk(&mut config);
+    let node = TestNode::ready(config).await;
     let mut control = ControlClient::new(admin.service(&node).await);
     let name = "default".to_owned();
     let missing = control.get_namespace(v1::GetNamespaceRequest { name: name.clone() }).await;

@@ -6,7 +6,7 @@ use std::path::Path;
 use cluster_tests::browser::Browser;
 use cluster_tests::caller::{Action, ActionResult, Caller};
 use cluster_tests::grpc::{Session, code};
-use cluster_tests::in_process::{Cluster, connect};
+use cluster_tests::in_process::{Cluster, connect, give_disk};
 use cluster_tests::wait::until;
 use cluster_tests::websocket::UPGRADE;
 use serde_json::json;
@@ -62,23 +62,23 @@ impl Setup {
     /// topics `room:*`, and kills the voter.
     async fn without_quorum(dir: Option<&Path>) -> Self {
         let mut setup = Self::new();
-        let a = setup.add("a", |_| ()).await;
+        let a = setup.add("a", give_disk).await;
         setup.cluster.eventually("a leads", |node| node.control().is_led()).await;
         let seeds = vec![a.bound().peer.to_string()];
-        let dir = dir.map(Path::to_owned);
-        setup.add("b", |it| (it.cluster.seeds, it.node.data_dir) = (seeds, dir)).await;
+        let (has_disk, dir) = (dir.is_some(), dir.map(Path::to_owned));
+        let b = setup.add("b", |it| (it.cluster.seeds, it.node.data_dir) = (seeds, dir)).await;
         setup.cluster.converged(&["a", "b"]).await;
         let mut control = ControlClient::new(setup.admin.service(&a).await);
         let namespace = "acme-1".to_owned();
         let request = v1::CreateNamespaceRequest { name: namespace.clone(), quota: None };
         control.create_namespace(request).await.unwrap();
-        assert!(!has_problem(&a, "rules_not_stored"), "there is no rule yet");
+        assert!(!has_problem(&b, "rules_not_stored"), "there is no rule yet");
         let (pattern, join) = ("room:*".to_owned(), Some("off".to_owned()));
         let rule = Some(v1::TopicRule { pattern, join, ..Default::default() });
         let request = v1::SetTopicRuleRequest { namespace, rule, remove: false };
         let set = control.set_topic_rule(request).await.unwrap().into_inner();
         assert_eq!(set.not_applied, [""; 0]);
-        assert!(has_problem(&a, "rules_not_stored"));
+        assert_eq!(has_problem(&b, "rules_not_stored"), !has_disk);
         setup.cluster.kill("a").await;
         setup
     }
@@ -158,7 +158,7 @@ async fn new_node_without_quorum_refuses_until_repaired() {
     }
     assert_eq!(subscribe(&setup.local, &new).await, Ok(()));
     let local_user = Caller::with_key(&tokens::with_rights("acme-local", ALL));
-    assert_eq!(subscribe(&local_user, &new).await, Ok(()));
+    assert_eq!(subscribe(&local_user, &new).await, Err(UNKNOWN.to_owned()), "she may be removed");
     let (status, readiness) = setup.admin.http(&new, "GET", "/readyz", "").await;
     assert!(status == 503 && readiness.contains("topic rules"), "{readiness}");
     for path in ["/status", "/status/cluster", "/metrics"] {
@@ -193,8 +193,9 @@ async fn last_rule_applies_after_restart_without_quorum() {
     std::fs::copy(dir.path().join("control.redb"), copy.path().join("control.redb")).unwrap();
     setup.cluster.kill("b").await;
     let b = setup.add("b", |config| config.node.data_dir = Some(copy.path().to_owned())).await;
-    assert_eq!(subscribe(&setup.stranger(), &b).await, Err("topic_off".to_owned()));
+    assert_eq!(subscribe(&setup.stranger(), &b).await, Err(UNKNOWN.to_owned()), "no leader yet");
     setup.cluster.converged(&["b"]).await;
+    assert_eq!(subscribe(&setup.stranger(), &b).await, Err("topic_off".to_owned()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -264,4 +265,42 @@ async fn node_of_cluster_without_group_restarts_alone() {
     let a = setup.add("a", with_disk).await;
     setup.cluster.converged(&["a"]).await;
     assert_eq!(subscribe(&setup.stranger(), &a).await, Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn node_without_keys_opens_nothing_of_others() {
+    for is_anonymous in [false, true] {
+        let mut setup = Setup::new();
+        let a = setup.add("a", give_disk).await;
+        setup.cluster.eventually("a leads", |node| node.control().is_led()).await;
+        let seeds = vec![a.bound().peer.to_string()];
+        let open = setup.add("b", |it| {
+            (it.cluster.seeds, it.security.access) = (seeds, None);
+            it.security.allow_anonymous = is_anonymous;
+        });
+        let (open, anyone) = (open.await, Caller::default());
+        setup
+            .cluster
+            .eventually("both have the Raft state", |node| node.control().has_copy())
+            .await;
+
+        let mut control = ControlClient::new(anyone.service(&open).await);
+        let rights = Some(v1::Rights { admin: true, ..Default::default() });
+        let (name, user) = ("acme-1".to_owned(), "ann".to_owned());
+        let refusals = [
+            control.create_key(v1::CreateKeyRequest { rights, ..Default::default() }).await.err(),
+            control.create_namespace(v1::CreateNamespaceRequest { name, quota: None }).await.err(),
+            control.set_topic_rule(v1::SetTopicRuleRequest::default()).await.err(),
+            control.remove_user(v1::RemoveUserRequest { user, ..Default::default() }).await.err(),
+            control.backup_control(v1::BackupControlRequest {}).await.err(),
+        ];
+        assert_eq!(refusals.map(|status| code(&status.unwrap())), ["keys_required"; 5]);
+        let (status, answer) = anyone.http(&open, "POST", "/v1/remove", r#"{"user":"ann"}"#).await;
+        assert_eq!(status, if is_anonymous { 403 } else { 503 }, "{answer}");
+        let expected = if is_anonymous { Ok(()) } else { Err(UNKNOWN.to_owned()) };
+        assert_eq!(subscribe(&anyone, &open).await, expected);
+        assert!(
+            is_anonymous || open.status().ready().unwrap_err().contains("requires access keys")
+        );
+    }
 }

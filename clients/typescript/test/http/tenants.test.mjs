@@ -162,7 +162,7 @@ test('output keeps its namespace when a tenant writes', async (t) => {
   assert.deepEqual(seen, [undefined, undefined, undefined]);
 });
 
-test("callbacks of a gRPC client have its session's tenant", async (t) => {
+test("gRPC callbacks use their session's tenant", async (t) => {
   const cluster = await startCluster({ nodes: 1 });
   t.after(() => cluster.stop());
   for (const namespace of [undefined, 'own']) {
@@ -216,7 +216,7 @@ test('shared gRPC client refuses another tenant', async (t) => {
   await inNamespace('main', () => client.publish('t', 1));
 });
 
-test('own namespace or key of a gRPC client wins', async (t) => {
+test('gRPC client keeps its own namespace or key', async (t) => {
   const [plain, secure] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1, isSecure: true })]);
   t.after(() => Promise.all([plain.stop(), secure.stop()]));
   t.mock.method(console, 'warn', () => {});
@@ -231,7 +231,7 @@ test('own namespace or key of a gRPC client wins', async (t) => {
   }
 });
 
-test('gRPC client that a tenant opened restores its session', async (t) => {
+test('gRPC client restores a tenant session', async (t) => {
   const cluster = await startCluster({ nodes: 2 });
   t.after(() => cluster.stop());
   const client = await inNamespace('acme', () => connect(...cluster.grpc, { app: '' }));

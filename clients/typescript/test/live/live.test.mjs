@@ -53,7 +53,7 @@ test('first state is encrypted as in the vector', async () => {
   assert.equal(decrypt(vector.encrypted, vector.secret), vector.state);
 });
 
-test('first state has the text of answers, and a new salt', async () => {
+test('first state uses answer encoding and fresh salt', async () => {
   const note = 'Zoë \ud83d';
   const stateOf = async () => read(await counter('ann', {}, { state: { note, count: 1 } })).claims.live.state;
   const { state } = await ask({ ...ADD, event: 'note', payload: { note } });
@@ -62,7 +62,7 @@ test('first state has the text of answers, and a new salt', async () => {
   assert.deepEqual(read(await live('empty', { render: () => '' })()).claims.live.state, {});
 });
 
-test('first state of 4,000 bytes fits into the token', async () => {
+test('token holds 4,000 bytes of first state', async () => {
   assert.ok(await counter('ann', { team: 7 }, { namespace: 'tenant-7', state: { note: 'a'.repeat(4000) } }));
 });
 

@@ -29,7 +29,7 @@ struct Nodes {
     processes: [Option<Process>; 3],
     ports: [Ports; 3],
     web: [SocketAddr; 3],
-    /// Whether each node has a data directory.
+    /// Whether each node has a data directory, which is the default one.
     durable: [bool; 3],
     mesh: ProxyMesh,
     secret: ClusterSecret,
@@ -75,8 +75,8 @@ impl Nodes {
             seeds.push(proxy.to_string());
         }
         line += &format!(" --join {}", seeds.join(","));
-        if self.durable[i] {
-            line += &format!(" --data-dir {dir}/{name}");
+        if !self.durable[i] {
+            line += " --data-dir=";
         }
         let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
         let log = self.dir.path().join(format!("{name}.log"));
