@@ -78,6 +78,7 @@ macro_rules! request {
 pub(super) use request;
 
 fn grpc(objects: &Objects, namespace: &str) -> Vec<Row> {
+    #[expect(clippy::needless_pass_by_value, reason = "keeps the rows short")]
     fn row(method: &str, request: impl Message) -> Row {
         let package = if method.starts_with("grpc.") { "" } else { "waxwing.v1." };
         Row::new(format!("{package}{method}"), Call::Grpc(request.encode_to_vec()))
