@@ -35,7 +35,7 @@ ENTER = """
 @dataclass
 class Image:
     root: Path
-    variables: dict[str, str] = field(default_factory=lambda: {"PATH": "/usr/bin"})
+    variables: dict[str, str] = field(default_factory=lambda: {"PATH": "/usr/local/bin:/usr/bin"})
     user: str = "0:0"
     folder: str = "/"
     commands: dict[str, list[str]] = field(default_factory=lambda: {"ENTRYPOINT": [], "CMD": []})

@@ -124,9 +124,10 @@ def check_host(trial: Trial) -> None:
     with hosts(trial.machine, "a"):
         copy(trial.folder / PKI, data / PKI)
         copy(trial.packages, host / "lib/packages")
-        (host / "bin/npm").write_text(
-            f'#!/bin/sh\nexec /usr/bin/npm --offline --cache {PACKAGES} "$@"\n'
-        )
+        # Debian's Node.js is too old for the starter.
+        node, npm = (Path(shutil.which(name) or name).resolve() for name in ("node", "npm"))
+        shutil.copy(node, host / "bin/node")
+        (host / "bin/npm").write_text(f'#!/bin/sh\nexec {npm} --offline --cache {PACKAGES} "$@"\n')
         prepare = f"""chmod +x /usr/local/bin/npm; chmod -R a+rwX {PACKAGES}
             printf '[global]\\nno-index = true\\nfind-links = {PACKAGES}\\n' >/etc/pip.conf
             chown -R caddy: /var/lib/caddy; cp --remove-destination '{trial.root}' /{AUTHORITIES}"""
@@ -210,7 +211,7 @@ def ship(program: Path, targets: list[str], kind: str) -> bool:
     with tempfile.TemporaryDirectory() as name:
         (parent := Path(name, kind)).mkdir()
         # The packages must fit the Python of the host.
-        path = f"/usr/bin:{os.environ['PATH']}"
+        path = ("/usr/bin:" if kind == "django" else "") + os.environ["PATH"]
         script = f"'{program}' -q new {kind} shop; cd shop; git init -q; {COMMIT}; {DOWNLOAD[kind]}"
         shell(script, parent, PATH=path)
         for target in targets:

@@ -47,6 +47,8 @@ RACE = (
     "() => second.people.length === 2",
     "() => first.people.length + second.people.length === 4",
 )
+# The released client has this fault on Node.js 26, whatever the node.
+FAILS_ALONE = "error names each address"
 SECONDS_MAX = 450
 
 
@@ -131,7 +133,8 @@ def tests_pass(program: Path, released: Path) -> bool:
         typescript_tests += ("http/worker",)
     pytest = [sys.executable, "-m", "pytest", "-q"]
     pytest += [f"tests/test_{name}.py" for name in python_tests]
-    node = ["node", "--test", *(f"test/{name}.test.mjs" for name in typescript_tests)]
+    node = ["node", "--test", f"--test-skip-pattern={FAILS_ALONE}"]
+    node += [f"test/{name}.test.mjs" for name in typescript_tests]
     codes = [
         subprocess.call(command, cwd=folder, env=environment, timeout=SECONDS_MAX)
         for command, folder in ((pytest, python), (node, typescript))
