@@ -1,5 +1,5 @@
 // Writes the package as a tarball, quickly and without changing this folder. It installs only what
-// the build needs, and checks no types. The starters of `waxwing new` use it.
+// the build needs. The starters of `waxwing new` use it.
 //
 //   node clients/typescript/scripts/pack.mjs waxwing-client.tgz
 import { execFileSync } from 'node:child_process';
@@ -22,16 +22,16 @@ const run = (command, ...args) => execFileSync(command, args, { cwd, encoding: '
 const filter = (path) => !['node_modules', 'dist', 'test'].includes(basename(path));
 cpSync(source, cwd, { recursive: true, filter });
 const manifest = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'));
-const isTool = ([name]) => /^(esbuild|typescript|@types\/.*)$/.test(name);
+const isTool = ([name]) => /^@(typescript|types)\//.test(name);
 const tools = Object.entries(manifest.devDependencies).filter(isTool);
 // Without scripts, npm does not build the package a second time.
 const reduced = { ...manifest, scripts: undefined, devDependencies: Object.fromEntries(tools) };
 writeFileSync(join(cwd, 'package.json'), JSON.stringify(reduced, null, 2));
 
-if (existsSync(join(source, 'node_modules/esbuild'))) {
+if (existsSync(join(source, 'node_modules/@typescript/native'))) {
   symlinkSync(join(source, 'node_modules'), join(cwd, 'node_modules'));
 } else {
   run('npm', 'install', '--include=dev', '--ignore-scripts', '--prefer-offline', '--no-audit');
 }
-run(process.execPath, 'scripts/build.mjs', '--quick');
+run(process.execPath, 'scripts/build.mjs');
 cpSync(join(cwd, run('npm', 'pack', '--loglevel=warn').trim()), target);
