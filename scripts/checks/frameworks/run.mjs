@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Tests Pusher's libraries, Laravel and Rails in Chromium, against three nodes and haproxy on loopback:
+// Tests Pusher's libraries and Laravel in Chromium, against three nodes and haproxy on loopback:
 //
 //   npm ci --prefix scripts/checks
 //   scripts/checks/frameworks/run.mjs WAXWING
@@ -15,7 +15,6 @@ import { NOTHING_CHECKED } from "../nodes.mjs";
 import { Tests } from "../web-clients/check.mjs";
 import { testLaravel } from "./laravel.mjs";
 import { testPusher } from "./pusher.mjs";
-import { testRails } from "./rails.mjs";
 import { SECONDS, Setup, becomes } from "./setup.mjs";
 
 const [program] = process.argv.slice(2);
@@ -37,16 +36,15 @@ const setup = new Setup();
 const test = async (name, body) => (tests.failed ? tests.skip(name, "another test has failed") : tests.run(name, body, 3 * SECONDS));
 try {
   await setup.start(resolve(program), folder);
-  const [memberLeavesOnce, laravel, rails] = await Promise.all([testPusher, testLaravel, testRails].map(group => group(test, setup)));
-  await test("rolling restart: pages return, and event streams miss nothing", async () => {
+  const [memberLeavesOnce, laravel] = await Promise.all([testPusher, testLaravel].map(group => group(test, setup)));
+  await test("rolling restart: pages return", async () => {
     for (const node of setup.cluster.nodes) {
       // After SIGTERM, a node would take up to 20 s to move its pages.
       await node.run("drain", "--grace=4s");
       await becomes(() => node.process.exitCode, 0);
-      await rails.whileDown(node.name);
       await setup.cluster.restart(node);
     }
-    await Promise.all([laravel.afterRestart(), rails.afterRestart()]);
+    await laravel.afterRestart();
   });
   await test("kill -9: a member on two nodes leaves once", memberLeavesOnce);
   await test("pages have no errors", async () => assert.deepEqual(setup.pageErrors, []));

@@ -12,7 +12,7 @@ import { Cluster } from "../web-clients/cluster.mjs";
 
 // The deadline of each wait.
 export const SECONDS = 60;
-const SERVERS = ["pusher", "laravel", "rails-redis", "rails-waxwing"];
+const SERVERS = ["pusher", "laravel"];
 const ACCESS = ["--cluster-secret-file=cluster.secret"];
 
 export const here = (/** @type {string} */ path) => fileURLToPath(new URL(path, import.meta.url));
@@ -57,11 +57,9 @@ export class Setup {
     this.urls = Object.fromEntries(SERVERS.map((name, at) => [name, `http://${HOST}:${ports + Cluster.PORTS + at}`]));
     await run(program, ["init", "--name", "shop"], folder);
     const file = join(folder, "waxwing.app.toml");
-    writeFileSync(file, [readFileSync(file, "utf8"), ...this.blocks("laravel", "toml"), ...this.blocks("rails", "toml")].join("\n")
+    writeFileSync(file, [readFileSync(file, "utf8"), ...this.blocks("laravel", "toml")].join("\n")
       .replace(/^origins = .*/m, `origins = ${JSON.stringify(Object.values(this.urls))}`)
       .replace(/^public = \[/m, 'webhook = "${APP_URL}/webhook"\n$&"cache-news", ')
-      // The test's pages render no earlier orders, so a refresh would empty them.
-      .replace(/^refresh = true/m, "refresh = false")
       .replaceAll("${APP_URL}", this.urls.pusher));
     writeFileSync(join(folder, ".env"), "");
     writeFileSync(join(folder, "cluster.secret"), randomBytes(32).toString("hex"), { mode: 0o600 });
@@ -78,19 +76,18 @@ export class Setup {
    * @param {string} language
    */
   blocks(recipe, language) {
-    const text = readFileSync(here(recipe === "rails" ? "rails-without-gem.md" : `../../../docs/recipes/${recipe}.md`), "utf8");
+    const text = readFileSync(here(`../../../docs/recipes/${recipe}.md`), "utf8");
     return [...text.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, "gms"))]
       .map(([, code]) => code.replace("7403", this.balancerPorts + FRONTS.indexOf("redis")));
   }
 
   /**
-   * The output of a recipe's command `waxwing app show`, with the address of haproxy.
-   * @param {string} recipe
+   * The output of `waxwing app show`, with the address of haproxy.
+   * @param {string} framework
    */
-  show(recipe) {
-    const [command] = this.blocks(recipe, "sh")[0].match(/app show --for \w+/);
+  show(framework) {
     const { nodes: [{ grpc, http }], web } = this.cluster;
-    return run(this.program, [...command.split(" "), ...ACCESS, `--grpc=${grpc}`, `--http=${http}`, `--pages=http://${web}`], this.folder);
+    return run(this.program, ["app", "show", `--for=${framework}`, ...ACCESS, `--grpc=${grpc}`, `--http=${http}`, `--pages=http://${web}`], this.folder);
   }
 
   /**
