@@ -42,7 +42,6 @@ from measurements import (
     neighbour,
     notify,
     presence,
-    raft,
     scale,
     state,
     stored,
@@ -130,7 +129,6 @@ def command_line() -> argparse.ArgumentParser:
         "before", metavar="BEFORE", type=Path, help="the program before the change"
     )
     add("tls", cost.compare_tls, rate=100_000, seconds=3.0, rounds=9)
-    add("raft", raft.measure, rounds=5)
     add("growth", growth.measure, growth.PARTS, scale=1.0, rounds=3)
     add("crowd", crowd.measure, idle=60, rounds=3).add_argument(
         "--sizes", type=integers, default="100000,2000000", help=shown

@@ -26,13 +26,12 @@ from measurements import servers
 from measurements.compare import PROGRAMS, installed
 from measurements.report import Report, progress
 from measurements.tools import ROOT, cpu_s
-from measurements.workers import CACHE, call, released_sources
+from measurements.workers import CACHE, call
 
 FOLDER, BUILT = ROOT / "scripts/bench/clients", CACHE / "clients"
 LANGUAGES = {"python": "Python", "node": "Node.js", "go": "Go", "rust": "Rust"}
 MODES = ("publish", "publish-64", "pipeline", "receive", "receive-busy", "start", "publish-sync")
-RELEASE, COMMIT = "0.6.0", "75891b70"
-COLUMNS = {"waxwing": "Waxwing", "released": RELEASE, "redis": "Redis", "nats": "NATS"}
+COLUMNS = {"waxwing": "Waxwing", "redis": "Redis", "nats": "NATS"}
 PACKAGES = ("grpcio==1.86.1", "protobuf==7.37.1", "redis[hiredis]==8.2.1", "nats-py==2.17.0")
 GO_PACKAGES = [f"golang-github-nats-io-{name}-dev" for name in ("go-nats", "nkeys", "nuid")]
 GO_PACKAGES += ["golang-golang-x-crypto-dev"]
@@ -47,36 +46,35 @@ class App(NamedTuple):
     variables: dict[str, str]
 
 
-def build(language: str, sources: Path) -> App:
-    """Installs the other clients, and builds the application with our client from `sources`."""
+def build(language: str) -> App:
+    """Installs the other clients, and builds the application."""
     BUILT.mkdir(parents=True, exist_ok=True)
     if language == "python":
         packages = BUILT / "-".join(it.split("==")[1] for it in PACKAGES)
         if not packages.exists():
             call(sys.executable, "-m", "pip", "install", "-q", "--target", packages, *PACKAGES)
-        path = f"{sources / 'clients/python/src'}:{packages}"
+        path = f"{ROOT / 'clients/python/src'}:{packages}"
         compiled = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": str(BUILT / "pycache")}
         return App([sys.executable, FOLDER / "app.py"], {"PYTHONPATH": path, **compiled})
     if language == "node":
         for name in ("app.mjs", "package.json", "package-lock.json"):
             shutil.copy(FOLDER / name, BUILT)
-        client = sources / "clients/typescript"
+        client = ROOT / "clients/typescript"
         for folder in (BUILT, client):
             if not (folder / "node_modules").exists():
                 call("npm", "--prefix", folder, "ci", "--no-audit", "--no-fund")
-        if sources == ROOT:
-            call("npm", "--prefix", client, "run", "--silent", "build", "--", "--quick")
+        call("npm", "--prefix", client, "run", "--silent", "build", "--", "--quick")
         return App(["node", BUILT / "app.mjs"], {"CLIENT": str(client / "dist/esm/index.js")})
     if language == "go":
-        return App([build_go(sources)], {})
-    manifest = sources / FOLDER.relative_to(ROOT) / "Cargo.toml"
+        return App([build_go()], {})
+    manifest = FOLDER / "Cargo.toml"
     folders = ["--manifest-path", manifest, "--target-dir", BUILT]
     call("cargo", "build", "--quiet", "--release", "--example=app", *folders)
-    return App([shutil.copy(BUILT / "release/examples/app", BUILT / f"rust-{sources.name}")], {})
+    return App([BUILT / "release/examples/app"], {})
 
 
-def build_go(sources: Path) -> Path:
-    libraries, own = BUILT / "go-libraries", BUILT / f"go-{sources.name}"
+def build_go() -> Path:
+    libraries, own = BUILT / "go-libraries", BUILT / "go"
     if not libraries.exists():
         # Installing nats.go would replace the version of protobuf that our client needs.
         with tempfile.TemporaryDirectory() as folder:
@@ -87,7 +85,7 @@ def build_go(sources: Path) -> Path:
     link = own / "src/waxwing.invalid/waxwing"
     link.parent.mkdir(parents=True, exist_ok=True)
     link.unlink(missing_ok=True)
-    link.symlink_to(sources / "clients/go")
+    link.symlink_to(ROOT / "clients/go")
     variables = ["GO111MODULE=off", f"GOPATH={own}:/usr/share/gocode:{libraries}/usr/share/gocode"]
     call("env", *variables, "go", "build", "-o", own / "app", FOLDER / "app.go")
     return own / "app"
@@ -166,7 +164,7 @@ def start_cost(app: App, system: str, port: int, seconds: float) -> float:
 
 def columns_of(language: str, mode: str) -> list[str]:
     if mode == "publish-sync":
-        return ["waxwing", "released", "redis"] if language == "python" else []
+        return ["waxwing", "redis"] if language == "python" else []
     return [it for it in COLUMNS if it != "redis" or language in ("python", "node")]
 
 
@@ -185,17 +183,15 @@ def measure(
 
     Each system has its own server, and each turn takes at least --seconds of CPU time. Figures are
     medians in microseconds, and in milliseconds for `start`. The ratio compares Waxwing with the
-    better of the others. The clients of the last release use the current node.
+    better of the others.
 
-    This needs Node.js, and the complete history of the repository. Go needs Debian. The other
-    clients are downloaded into target/bench.
+    This needs Node.js. Go needs Debian. The other clients are downloaded into target/bench.
     """
     if min(rounds, seconds) <= 0:
         raise Failed("give --rounds and --seconds more than 0")
     if len(installed(program, report, ["waxwing", "redis", "nats"])) < 3:
         return
-    sources = {False: ROOT, True: released_sources(COMMIT)}
-    apps = {(it, is_old): build(it, sources[is_old]) for it in only for is_old in sources}
+    apps = {it: build(it) for it in only}
     report.headings = ("Language", "Mode", *COLUMNS.values(), "Ratio")
     with (
         servers.redis(PROGRAMS["redis"], 1) as redis,
@@ -208,7 +204,7 @@ def measure(
         def turn(language: str, mode: str, column: str) -> float:
             own = servers.port_of(node.http if mode == "publish-sync" else node.grpc)
             ports = others.get(column, own), others.get(column, servers.port_of(node.redis))
-            app = apps[language, column == "released"]
+            app = apps[language]
             system = column if column in others else "waxwing"
             if mode == "start":
                 return 1e3 * start_cost(app, system, ports[0], seconds)

@@ -169,9 +169,8 @@ def measure(
 
     `supervised` compares the supervised workers with Celery's prefork and BullMQ's sandboxed
     workers, on Redis without persistence. Those two run one job in a process, so they have a turn
-    with a process for each core, and one with 32. `in-process` compares the workers inside a
-    process with those of release 0.3.0, whose program RELEASED_BIN may name. Both parts install
-    what they need into target/bench.
+    with a process for each core, and one with 32. Celery is installed into target/bench.
+    `in-process` measures the workers that run inside one process.
 
     This needs PostgreSQL, redis-server and Node.js 26. It runs `npm ci` in
     scripts/bench/job-queues, and builds clients/typescript.

@@ -22,7 +22,7 @@ from measurements.tools import PATIENCE_S, ROOT
 
 FOLDER = ROOT / "scripts/bench/job-queues"
 CACHE = ROOT / "target/bench"
-CELERY, RELEASE, COMMIT = "5.7.0", "0.3.0", "f557024d"
+CELERY = "5.7.0"
 SLOTS, CORES = 32, len(os.sched_getaffinity(0))
 WARM_UP_JOBS = 1500
 #: For each row: the script in `FOLDER`, its mode, and the jobs at a time.
@@ -37,9 +37,7 @@ PARTS = {
     },
     "in-process": {
         "Waxwing, Python, one process": ("worker.py", "in-process", SLOTS),
-        f"Waxwing {RELEASE}, Python": ("worker.py", "released", SLOTS),
         "Waxwing, Node.js, one process": ("worker.mjs", "in-process", SLOTS),
-        f"Waxwing {RELEASE}, Node.js": ("worker.mjs", "released", SLOTS),
     },
 }
 FILL = """INSERT INTO waxwing.jobs (namespace, queue, grp, status, kind, payload)
@@ -52,28 +50,11 @@ def call(*command: object) -> None:
     subprocess.run(list(map(str, command)), cwd=ROOT, stdout=sys.stderr, check=True)
 
 
-def released_sources(commit: str) -> Path:
-    """Returns the folder with the sources of a release. Its client for Node.js is built."""
-    released = CACHE / commit
-    if not (released / "clients/typescript/dist/esm/index.js").exists():
-        released.mkdir(parents=True, exist_ok=True)
-        call("git", "archive", "--output", released / "sources.tar", commit)
-        call("tar", "-xf", released / "sources.tar", "-C", released)
-        call("npm", "--prefix", released / "clients/typescript", "ci", "--no-audit", "--no-fund")
-    return released
-
-
-def prepare(part: str) -> None:
-    """Installs Celery, or the clients of the release, unless an earlier run has done so."""
-    if part == "supervised":
-        if not (CACHE / f"celery/celery-{CELERY}.dist-info").exists():
-            flags = ["--quiet", "--upgrade", "--target", CACHE / "celery"]
-            call(sys.executable, "-m", "pip", "install", *flags, f"celery[redis]=={CELERY}")
-        progress(f"Python {sys.version.split()[0]}, Celery {CELERY}")
-        return
-    released_sources(COMMIT)
-    if "RELEASED_BIN" not in os.environ:
-        progress(f"without RELEASED_BIN, the workers of {RELEASE} use the current node")
+def install_celery() -> None:
+    if not (CACHE / f"celery/celery-{CELERY}.dist-info").exists():
+        flags = ["--quiet", "--upgrade", "--target", CACHE / "celery"]
+        call(sys.executable, "-m", "pip", "install", *flags, f"celery[redis]=={CELERY}")
+    progress(f"Python {sys.version.split()[0]}, Celery {CELERY}")
 
 
 def rate(script: str, variables: dict[str, str], jobs: int, seconds: float) -> float:
@@ -120,22 +101,20 @@ def compare(
             port = stack.enter_context(redis("redis-server", 1)).ports[0]
             variables |= {"PORT": str(port), "PYTHONPATH": str(CACHE / "celery")}
             return rate(script, variables, jobs, seconds)
-        root, binary = ROOT, program
-        if mode == "released":
-            root, binary = CACHE / COMMIT, Path(os.environ.get("RELEASED_BIN", program))
         server.sql("CREATE DATABASE bench")
         stack.callback(server.sql, "DROP DATABASE bench WITH (FORCE)")
         url = server.url.removesuffix("postgres") + "bench"
-        node = stack.enter_context(start_node(binary, url, ""))
+        node = stack.enter_context(start_node(program, url, ""))
         settings = json.dumps({"pull": True, "concurrency": slots})
         queue = f"SELECT waxwing.queue_set('default', 'bench', '{settings}')"
         tool("psql", "-Xq", url, "--command", f"{queue}; {FILL % jobs}; ANALYZE; CHECKPOINT")
         variables |= {"WAXWING_URL": f"http://{node['http']}", "WAXWING_KEY": node["key"]}
-        variables["PYTHONPATH"] = str(root / "clients/python/src")
-        variables["CLIENT"] = (root / "clients/typescript/dist/esm/index.js").as_uri()
+        variables["PYTHONPATH"] = str(ROOT / "clients/python/src")
+        variables["CLIENT"] = (ROOT / "clients/typescript/dist/esm/index.js").as_uri()
         return rate(script, variables, jobs, seconds)
 
-    prepare(part)
+    if part == "supervised":
+        install_celery()
     results: dict[str, list[float]] = {}
     for number in range(1, rounds + 1):
         for name, system in PARTS[part].items():
