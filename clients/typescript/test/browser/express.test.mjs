@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { http } from 'waxwing-client';
-import { launch, skip as noBrowser } from '../browser/chromium.mjs';
+import { launch, skip as noBrowser } from './chromium.mjs';
 import { initialFile, startApp, unusedAddress, until } from '../nodes.mjs';
 
 const PACKAGE = fileURLToPath(new URL('../../', import.meta.url));
