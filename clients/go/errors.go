@@ -3,7 +3,6 @@ package waxwing
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -84,14 +83,6 @@ func refusedTopic(reply *pb.Reply) error {
 		}
 	}
 	return nil
-}
-
-// withoutGroups explains the answer of a node that knows neither groups nor requests.
-func withoutGroups(err error) error {
-	if errors.Is(err, ErrInvalid) && strings.Contains(err.Error(), "unknown request") {
-		return &Error{Code: "older_node", Message: "the node has no groups", Hint: "upgrade it"}
-	}
-	return err
 }
 
 func statusError(err error, trailer metadata.MD) error {

@@ -176,7 +176,7 @@ func (m *Member) subscribe(ctx context.Context, s *stream) error {
 		return ErrClosed
 	}
 	if _, err := s.await(ctx, s.ask(join, nil)); err != nil {
-		return withoutGroups(err)
+		return err
 	}
 	s.credit(m.prefetch)
 	reply, err := s.await(ctx, s.ask(subscribeTo(m.names), nil))
@@ -211,7 +211,7 @@ func (m *Member) keep(current *stream) {
 }
 
 // awaitHandled stops taking messages, and waits until the application wants one after the last. It
-// returns false if further ones may arrive, as from a node of 0.4.0.
+// returns false if further ones may arrive, because the node has not answered.
 func (m *Member) awaitHandled(s *stream) bool {
 	c, stop := m.client, &pb.Request{Kind: &pb.Request_StopTaking{StopTaking: &pb.StopTaking{}}}
 	if s.isEnded {

@@ -50,7 +50,7 @@ func (c *Client) RequestWith(
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	reply, err := c.send(ctx, c.callStream(), message, true)
-	return reply.GetPayload(), withoutGroups(err)
+	return reply.GetPayload(), err
 }
 
 func (c *Client) callStream() **stream {

@@ -32,8 +32,9 @@ const (
 
 const (
 	// earlyFrame requests an empty frame, because a proxy may pass the headers of a response only
-	// with data. Nodes before 0.7.0 send none, so a call follows after flushProxyAfter.
-	earlyFrame      = "x-waxwing-early-frame"
+	// with data.
+	earlyFrame = "x-waxwing-early-frame"
+	// A proxy may also pass a request only with data, so an empty frame follows this silence.
 	flushProxyAfter = 500 * time.Millisecond
 )
 
@@ -451,12 +452,8 @@ func (s *stream) read(life context.Context) (err error) {
 	}
 	hasSent := make(chan struct{})
 	flush := time.AfterFunc(flushProxyAfter, func() {
-		// A proxy may pass a request only with data. RecvMsg returns the error.
-		_ = rpc.SendMsg(new([]byte))
+		_ = rpc.SendMsg(new([]byte)) // RecvMsg returns the error.
 		close(hasSent)
-		// A proxy sends what it has buffered together with any answer.
-		s.socket.queries.Add(1)
-		_ = s.conn.Invoke(life, "/grpc.health.v1.Health/Check", new([]byte), new([]byte), grpc.ForceCodec(rawCodec{}))
 	})
 	var headers metadata.MD
 	c.unlocked(func() {

@@ -1,12 +1,10 @@
 // Prints the exports of this package and their public members, one on each line. The argument is the
 // folder of the package, which can also be that of an earlier release.
-import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import ts from 'typescript';
 
 const source = resolve(process.argv[2] ?? '.', 'src');
-// Version 0.1.0 has no hooks for React.
-const entries = ['index.ts', 'browser/index.ts', 'browser/react.ts'].filter((it) => existsSync(resolve(source, it)));
+const entries = ['index.ts', 'browser/index.ts', 'browser/react.ts'];
 const program = ts.createProgram(
   entries.map((entry) => resolve(source, entry)),
   { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext, types: [], strict: true },

@@ -2,7 +2,7 @@
 // an invalid text or too large a frame, so the clients send neither.
 import { WaxwingError } from './errors.js';
 
-/** The default of `limits.frame`. It counts for older nodes, which don't report their limit. */
+/** The default of `limits.frame`. It applies until the node reports its limit. */
 export const FRAME_MAX = 4 << 20;
 export const TOKEN_LENGTH_MAX = 8192;
 

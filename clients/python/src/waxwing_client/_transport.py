@@ -32,7 +32,7 @@ from .errors import WaxwingError
 
 T = TypeVar("T")
 
-#: Nodes of some versions close a connection that is idle for 10 s.
+#: A proxy may close an idle connection long before the node does.
 _IDLE_SECONDS_MAX = 5.0
 #: The shortest time that a step gets.
 _SECONDS_MIN = 0.1

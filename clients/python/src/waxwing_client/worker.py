@@ -297,16 +297,13 @@ class Worker:
         try:
             return transport.request("POST", "/v1/work", body, self._headers, **options)
         except WaxwingError as error:
-            if error.code in ("not_found", "database_down"):
+            if error.code == "database_down":
                 transport.prefer_next()
             is_quiet = self._is_stopping() or ("take" in members and error.code in _FINAL)
             if not is_quiet and time.monotonic() > self._warned_at + 30:
                 self._warned_at = time.monotonic()
-                reasons = {
-                    "not_found": "a node is too old for workers; upgrade it",
-                    "outcome_unknown": "a node has not answered",
-                }
-                log.warning("the worker tries again: %s", reasons.get(error.code, error))
+                reason = "a node has not answered" if error.code == "outcome_unknown" else error
+                log.warning("the worker tries again: %s", reason)
             raise
 
     def _known_queues(self) -> set[str]:

@@ -8,7 +8,7 @@ module Waxwing
   #
   # Invariant: a forked process neither uses nor closes the connections of its parent.
   class Connections
-    # Nodes of some versions close a connection that is idle for 10 s.
+    # A proxy may close an idle connection long before the node does.
     IDLE_SECONDS_MAX = 5
 
     # Net::HTTP also connects again inside a request. Nothing was sent if that fails.

@@ -7,7 +7,7 @@ export type Details = [id: string, time: number, sender: string | null, position
 export class Message<Payload = unknown> {
   /**
    * Unique, and the same for all receivers and in history. Empty if the message has no details: a
-   * handler has pushed it to this page alone, the node is older, or `details` is off.
+   * handler has pushed it to this page alone, or `details` is off.
    */
   readonly id: string;
   /** When a node has accepted the message, by its clock. Without details, when the message has arrived. */

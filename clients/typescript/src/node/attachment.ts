@@ -6,7 +6,7 @@ import type { Losses } from './losses.js';
 import { methods, type Event, type Hello, type Reply, type Request, type ServerFrame, type Welcome } from './proto.js';
 import { callError, Connection, late, nodeError, FLUSH } from './rpc.js';
 import type { Settings } from './settings.js';
-import { deferred, settleable, waitAtMost, type Deferred } from './time.js';
+import { deferred, waitAtMost, type Deferred } from './time.js';
 import { encode, PREFIX, type DeepPartial } from './wire.js';
 
 /** Only small messages share a frame. */
@@ -24,10 +24,7 @@ const QUEUED_MAX = 1 << 20;
 const EXPIRY_STEP = 50;
 /** Requests an empty frame, because a proxy may pass the headers of a response only with data. */
 const EARLY_FRAME = { 'x-waxwing-early-frame': '1' };
-/**
- * Milliseconds until a ping replaces that frame, which nodes before 0.7.0 don't send. The client then
- * also sends an empty frame, because a proxy may pass a request only with data.
- */
+/** Milliseconds until the client sends an empty frame, because a proxy may pass a request only with data. */
 const FLUSH_PROXY = 500;
 
 type Body = Omit<DeepPartial<Request>, 'id'>;
@@ -77,7 +74,7 @@ export class Attachment {
   hasSentBye = false;
   /** A GOAWAY of HTTP/2 has begun the move. */
   isClosedByProxy = false;
-  /** The session's namespace. Absent if the node is too old to report it. */
+  /** The session's namespace. Absent until the headers of the response report it. */
   namespace?: string;
   /** Receives the failures of `tell`. */
   losses?: Losses;
@@ -162,10 +159,7 @@ export class Attachment {
       this.namespace = headers['waxwing-namespace']?.toString();
       if (Number(headers[':status']) === 200 && !('grpc-status' in headers)) started.resolve();
     });
-    const timer = setTimeout(() => {
-      this.stream?.write(Buffer.alloc(PREFIX));
-      this.connection.flushProxy();
-    }, FLUSH_PROXY);
+    const timer = setTimeout(() => this.stream?.write(Buffer.alloc(PREFIX)), FLUSH_PROXY);
     await Promise.race([started.promise, this.welcome.promise]).finally(() => clearTimeout(timer));
   }
 
@@ -208,7 +202,7 @@ export class Attachment {
     if (this.hasEnded) return Promise.reject(new Unsent());
     this.liveness?.noticeThaw();
     this.ids += 2;
-    const { promise: answer, resolve, reject } = settleable<Reply>();
+    const { promise: answer, resolve, reject } = Promise.withResolvers<Reply>();
     this.pending.set(this.ids, { isRepeatable, oneWay: this.oneWay, deadline, answer, resolve, reject });
     this.hold?.callers.add({ reject });
     if (deadline < this.nextExpiry) this.setExpiry(deadline);
@@ -393,10 +387,7 @@ export class Attachment {
     return reply.topics.length > 0;
   }
 
-  /**
-   * Small messages share a frame if they are published at the same moment, or during a write. A node
-   * of 0.5.0 ends a connection that has thousands of unread small frames.
-   */
+  /** Small messages share a frame if they are published at the same moment, or during a write. */
   send(request: DeepPartial<Request>): void {
     const isSmall = (payloadOf(request)?.length ?? Infinity) <= SMALL;
     const later = this.stream?.writableLength ? setImmediate : queueMicrotask;

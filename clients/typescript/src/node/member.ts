@@ -210,7 +210,7 @@ export class Member implements AsyncIterable<Message | Gap> {
     else this.cancel();
   }
 
-  /** A node of 0.4.0 refuses the request, and sends the last messages after the bye. */
+  /** A stream whose node does not answer gets its bye at once. */
   private async stopTaking(): Promise<void> {
     this.leaving.abort();
     const stop = async (stream: Attachment) => {

@@ -2,7 +2,7 @@
 import { Agent as PlainAgent, request as plainRequest } from 'node:http';
 import { Agent, request } from 'node:https';
 
-/** Nodes of some versions close a connection that is idle for 10 s. */
+/** A proxy may close an idle connection long before the node does. */
 const IDLE_MS_MAX = 5000;
 
 export type Reply = Pick<Response, 'ok' | 'status' | 'text'> & { headers: Pick<Headers, 'get'> };

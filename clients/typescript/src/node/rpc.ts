@@ -161,11 +161,6 @@ export class Connection {
     this.hasAnswer = false;
   }
 
-  /** A proxy sends what it has buffered together with the answer to this ping. */
-  flushProxy(): void {
-    if (!this.opened!.destroyed) this.opened!.ping(() => {});
-  }
-
   onGoAway(listener: () => void): void {
     this.opened!.once('goaway', listener);
   }

@@ -25,9 +25,7 @@ export function isTemporary({ code }: WaxwingError): boolean {
 /** The error of a stream as users see it. */
 export function streamError(error: unknown): WaxwingError {
   if (error instanceof Unsent) return new WaxwingError('no_node', 'the node has ended the stream');
-  const failure = callError(error);
-  if (failure.code === 'request_failed' || !failure.message.includes('unknown request;')) return failure;
-  return new WaxwingError('older_node', 'the node has no groups and no requests', 'upgrade all nodes');
+  return callError(error);
 }
 
 export class Streams {

@@ -2,7 +2,7 @@
 // Invariant: the end of a child uses an attempt only of a job that ran alone or exceeded its timeout.
 // The other jobs keep their tickets, and each starts again in a child of its own.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
-import * as os from 'node:os';
+import { availableParallelism } from 'node:os';
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -127,8 +127,7 @@ export class Supervisor {
   private isClosed = false;
 
   constructor(private readonly settings: WorkSettings) {
-    const cores = os.availableParallelism?.() ?? (os.cpus().length || 1);
-    this.processes = settings.processes ?? Math.min(cores, PROCESSES_DEFAULT_MAX, settings.concurrency);
+    this.processes = settings.processes ?? Math.min(availableParallelism(), PROCESSES_DEFAULT_MAX, settings.concurrency);
   }
 
   /** Resolves when no process runs the job any more. */

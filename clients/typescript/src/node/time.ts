@@ -15,20 +15,9 @@ export interface Deferred<T> {
   reject: (error: Error) => void;
 }
 
-/** A promise that others settle. */
-export function settleable<T>(): Deferred<T> {
-  let resolve!: Deferred<T>['resolve'];
-  let reject!: Deferred<T>['reject'];
-  const promise = new Promise<T>((fulfil, fail) => {
-    resolve = fulfil;
-    reject = fail;
-  });
-  return { promise, resolve, reject };
-}
-
-/** Like `settleable`, for a promise that may have no handler. */
+/** A promise that others settle, and that may have no handler. */
 export function deferred<T>(): Deferred<T> {
-  const result = settleable<T>();
+  const result = Promise.withResolvers<T>();
   result.promise.catch(() => {}); // Node.js ends the process if a rejected promise has no handler
   return result;
 }

@@ -265,8 +265,7 @@ class Worker {
     // One node that restarts is no news, and the next one gets the request at once.
     const rounds = this.failures - this.http.nodeCount;
     if (this.refusal || rounds < 0) return;
-    const reason = status === 404 ? `${error.message}; upgrade nodes that are too old for workers` : error.message;
-    if (rounds % 60 === 0 && this.graceEnd === undefined) console.warn(`waxwing: the worker tries again: ${reason}`);
+    if (rounds % 60 === 0 && this.graceEnd === undefined) console.warn(`waxwing: the worker tries again: ${error.message}`);
     await sleep((RETRY_MS * (1 + Math.random())) / 2);
   }
 

@@ -1,6 +1,6 @@
 """Ties a token to an account, because a name can pass to another account.
 
-The primary key travels in the claim `info`, which nodes of all versions copy into their calls. The
+The primary key travels in the claim `info`, which nodes copy into their calls. The
 application's `info` never has it. A call without a key is not checked: it is a leave, or comes from
 a backend, or from a token that the application has signed without a request.
 """

@@ -23,7 +23,7 @@ from .._trace import in_trace
 from ..errors import SettingError, WaxwingError
 from ..handlers import Call
 from ..http import Http
-from .outcome import error_answer, later, without_record
+from .outcome import error_answer, later
 
 _PROGRESS_BYTES_MAX = 4 << 10
 #: The pauses between two reports of progress, two searches for a pushed job, and two checks.
@@ -62,7 +62,7 @@ class Attempt(Call):
     _control: Control = field(default_factory=Control, repr=False, compare=False)
 
     def __post_init__(self) -> None:
-        if not self.uid:  # in a direct call, or from a node of version 0.3
+        if not self.uid:  # in a direct call
             object.__setattr__(self, "uid", self.id)
 
     def progress(self, value: object) -> None:
@@ -139,11 +139,6 @@ def as_current(attempt: Attempt) -> Iterator[None]:
 
 def run(attempt: Attempt, function: Callable[[Attempt], dict[str, Any]]) -> dict[str, Any]:
     """Return the answer of `function`, after the last progress is sent."""
-    answer = _run(attempt, function)
-    return without_record(answer) if attempt.uid == attempt.id else answer
-
-
-def _run(attempt: Attempt, function: Callable[[Attempt], dict[str, Any]]) -> dict[str, Any]:
     control, queue = attempt._control, (attempt.namespace, attempt.queue)
     with _lock:
         if previous := _running.get(attempt.id):

@@ -52,11 +52,6 @@ def error_answer(error: BaseException) -> dict[str, Any]:
     return {"status": "error", "error": text, "traceback": trace}
 
 
-def without_record(answer: dict[str, Any]) -> dict[str, Any]:
-    """Return an answer for a node of version 0.3, which refuses the members of a job's record."""
-    return {key: it for key, it in answer.items() if key not in ("result", "traceback", "crashed")}
-
-
 def answer_of(result: object, kind: str) -> dict[str, Any]:
     """Return the answer for the result of a function."""
     if isinstance(result, Outcome):

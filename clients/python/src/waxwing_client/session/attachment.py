@@ -94,7 +94,7 @@ class Attachment:
         self.address = address
         #: The name of the node, after `hello`.
         self.node = ""
-        #: The session's namespace. Empty if the node is too old to report it.
+        #: The session's namespace. Empty until the headers of the response report it.
         self.namespace = ""
         self.ended = asyncio.Event()
         #: The client needs another attachment after a drain, a GOAWAY or the stream's end.
@@ -387,7 +387,7 @@ class Attachment:
 
     def _check(self, follows_proxy: bool) -> None:
         self._liveness.check(is_read=self._held is None or self._held_bytes <= 2 * _HELD_MAX)
-        # A node without fragments may be sending a large frame. gRPC's own pings watch that node.
+        # A proxy may remove the header for fragments. A large frame then looks like silence.
         if self._has_fragments and self._liveness.is_silent:
             self.failure = NoNodeError("the node is silent", code="no_node")
             self._call.cancel()
@@ -479,7 +479,7 @@ class Attachment:
         self._frame_max = reported_max(headers)
         self.namespace = next((str(it) for name, it in headers if name == "waxwing-namespace"), "")
         self._has_fragments = any(name == FRAGMENTS_HEADER for name, _ in headers)
-        # A failed call has no headers, like the response of an old node.
+        # A failed call has no headers. Its status follows, unless a proxy has removed them.
         if any(name.startswith("waxwing-") for name, _ in headers):
             self._set_reached(None)
         else:

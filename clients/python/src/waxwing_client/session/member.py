@@ -260,7 +260,7 @@ class Member:
                 await self._stream.close()
 
     async def _stop_taking(self, stream: Attachment, seconds: float) -> bool:
-        """Return whether the last message has arrived. A node of 0.4.0 refuses the request."""
+        """Return whether the last message has arrived."""
         try:
             accepted(await wait_for(stream.ask(stop_taking=pb.StopTaking()), seconds))
         except (WaxwingError, Interrupted, asyncio.TimeoutError):
@@ -277,8 +277,7 @@ class Member:
                 return await self._try_join(old)
             except WaxwingError as error:
                 is_temporary = isinstance(error, NoNodeError) or error.code in _TEMPORARY_CODES
-                is_upgrade = old and error.code == "older_node"
-                if not (is_temporary or is_upgrade) or (not old and time.monotonic() >= end):
+                if not is_temporary or (not old and time.monotonic() >= end):
                     raise
                 if tries == _WARN_AT_TRY:
                     log.warning("can't join group %s, still trying: %s", self.group, error)

@@ -49,9 +49,6 @@ async def back_off(tries: int) -> None:
 
 def accepted(reply: pb.Reply) -> pb.Reply:
     """Return the reply, or raise its first error."""
-    if reply.error.code != "request_failed" and "unknown request" in reply.error.message:
-        text = "the node runs a version without groups and requests"
-        raise WaxwingError(text, code="older_node", hint="upgrade all nodes to 0.4.0 or later")
     for error in (reply.error, *(it.error for it in reply.topics)):
         if error.code:
             raise refused(error)
