@@ -63,7 +63,7 @@ def build(language: str) -> App:
         for folder in (BUILT, client):
             if not (folder / "node_modules").exists():
                 call("npm", "--prefix", folder, "ci", "--no-audit", "--no-fund")
-        call("npm", "--prefix", client, "run", "--silent", "build", "--", "--quick")
+        call("npm", "--prefix", client, "run", "--silent", "build")
         return App(["node", BUILT / "app.mjs"], {"CLIENT": str(client / "dist/esm/index.js")})
     if language == "go":
         return App([build_go()], {})

@@ -34,7 +34,7 @@ interface JoinReply extends HandlerResponse {
   reason?: string;
   /** Why the user is not online, or does not see others. */
   presence?: Refusal;
-  /** The node's `limits.frame` and time. Older nodes don't send them. */
+  /** The node's `limits.frame` and time. */
   waxwing?: { frame_max?: number; time?: number };
 }
 
@@ -390,11 +390,7 @@ export class SharedChannel {
     this.lost();
     const code = refusal.reason ?? '';
     this.withheld = undefined;
-    if (OF_TOKEN.includes(code)) {
-      this.context.tokens.refuse(this.request.token);
-      // Nodes before 0.6.0 don't remember a token that they have refused.
-      this.context.frames.noteToken(undefined);
-    }
+    if (OF_TOKEN.includes(code)) this.context.tokens.refuse(this.request.token);
     if (this.removal && !TEMPORARY.includes(code) && OF_TOKEN.includes(code)) return this.endIfRemoved();
     if (isRemoval(refusal)) {
       this.removal = refusal;

@@ -40,10 +40,8 @@ const HINTS: Record<string, string> = {
 };
 
 /** Whether the backend or an operator has removed the user since the token was issued. */
-export function isRemoval({ reason, removed, message = '' }: Refusal): boolean {
-  if (reason !== 'unauthenticated') return reason === 'removed';
-  // Nodes of 0.2.0 don't send `removed`.
-  return removed ?? /\biat\b.* is before /.test(message);
+export function isRemoval({ reason, removed = false }: Refusal): boolean {
+  return reason === 'unauthenticated' ? removed : reason === 'removed';
 }
 
 /** Refuses a topic or an event that would make the node end the connection. */
