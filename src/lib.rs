@@ -4,10 +4,9 @@
 // For applications: the client, and the types that it uses.
 pub use waxwing_base::types;
 pub use waxwing_client as client;
+pub use waxwing_dev::{postgres, proxy};
 pub use waxwing_proto as proto;
 
 pub mod cli;
 #[cfg(any(test, fuzzing))]
 pub mod fuzz_targets;
-pub mod postgres;
-pub mod proxy;

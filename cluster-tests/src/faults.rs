@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use waxwing::proxy::ProxyHandle;
+use waxwing_dev::proxy::ProxyHandle;
 
 use crate::cluster::{Cluster, Lab};
 use crate::history::Recorder;

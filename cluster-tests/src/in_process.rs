@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use tonic::transport::Channel;
-use waxwing::proxy::{FaultTarget, ProxyHandle};
 use waxwing_base::types::{Namespace, Topic};
 use waxwing_client::{Client, Confirm, Event, Events, Options, Outcome, Publish, Published};
 use waxwing_config::{Config, Limits};
+use waxwing_dev::proxy::{FaultTarget, ProxyHandle};
 use waxwing_membership::MemberState;
 use waxwing_node::telemetry::LogLevel;
 use waxwing_node::{Node, NodeHandle, ReloadSignal, Signals};

@@ -13,7 +13,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
-use waxwing::postgres::{Installation, search_path};
+use waxwing_dev::postgres::{Installation, search_path};
 use waxwing_runtime::supervise::{Shutdown, Supervisor, Task};
 
 use crate::ports::reserve_tcp;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-use waxwing::proxy::{Proxy, ProxyHandle};
+use waxwing_dev::proxy::{Proxy, ProxyHandle};
 use waxwing_runtime::supervise::{Clock, Supervisor};
 
 #[derive(Debug)]

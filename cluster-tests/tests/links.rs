@@ -6,7 +6,7 @@ use cluster_tests::check;
 use cluster_tests::client::{Client, Got};
 use cluster_tests::cluster::{Cluster, Options};
 use cluster_tests::history::Numbered;
-use waxwing::proxy::FaultTarget;
+use waxwing_dev::proxy::FaultTarget;
 use waxwing_proto::v1::Confirm;
 use waxwing_proto::v1::gap::Reason;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cluster_tests::cluster::{Cluster, FORM_TIMEOUT, Options, Order};
 use cluster_tests::wait::TIMEOUT;
-use waxwing::proxy::{FaultTarget, ProxyHandle};
+use waxwing_dev::proxy::{FaultTarget, ProxyHandle};
 
 const FORMED_MAX: Duration = Duration::from_secs(10);
 

@@ -11,8 +11,8 @@ mod holds;
 use cluster_tests::client::Got;
 use cluster_tests::history::Numbered;
 use tokio::time::sleep;
-use waxwing::proxy::FaultTarget;
 use waxwing_base::types::Time;
+use waxwing_dev::proxy::FaultTarget;
 use waxwing_runtime::supervise::Clock;
 
 const CONNECTIONS: [FaultTarget; 2] = [FaultTarget::Upstream, FaultTarget::Downstream];

@@ -1,6 +1,6 @@
 """Starts a temporary PostgreSQL on loopback, with or without a synchronous standby.
 
-The programs, their user and their flags come from `src/postgres.rs`. This file adds the faults.
+The programs, their user and their flags come from `crates/dev`. This file adds the faults.
 """
 
 from __future__ import annotations

@@ -294,21 +294,20 @@ def settings(program: Path, out: Path) -> None:
 
 
 def rust_client(out: Path) -> None:
-    """Writes the items of the Rust client, and those of its examples that no earlier release has."""
+    """Writes the items and the examples of the Rust client."""
     release, releases = out.parent.name, out.parents[1]
-    kept = {file.read_text() for file in releases.glob("*/rust/*.rs")}
     out.mkdir()
-    text = "//! The items and the new examples of the released Rust client.\n\n"
+    text = "//! The items and the examples of the released Rust client.\n\n"
     for example in sorted(ROOT.glob("examples/*.rs")):
-        if "waxwing::client" in (code := example.read_text()) and code not in kept:
+        if "waxwing::client" in example.read_text():
             shutil.copy(example, out)
             text += f"mod {example.stem};\n"
     exports = re.findall(r"^pub use [\w:]+::([^;]+);", (ROOT / "crates/client/src/lib.rs").read_text(), re.M)
     items = ", ".join(re.findall(r"\w+", " ".join(exports)))
     (out / "items.rs").write_text(f"{text}\nuse waxwing::client::{{{items}}};\n")
     subprocess.run(["rustfmt", "--edition", "2024", str(out / "items.rs")], check=True)
-    with (releases / "clients.rs").open("a") as modules:
-        modules.write(f'\n#[path = "{release}/rust/items.rs"]\nmod v{release.split("-")[0].replace(".", "_")};\n')
+    head = "//! The Rust client of the latest release. `cargo xtask release` writes this file.\n"
+    (releases / "clients.rs").write_text(f'{head}\n#[path = "{release}/rust/items.rs"]\nmod latest;\n')
 
 
 def secret(path: Path, text: str) -> None:

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use tonic::{Code, Response, Status, Streaming};
+use tonic::{Status, Streaming};
 use waxwing_base::types::Namespace;
 use waxwing_membership::MemberState;
 use waxwing_proto::v1;
@@ -13,7 +13,7 @@ use waxwing_status::{Answer, Overview, Question, StatusReport, UsageReport};
 use super::Globals;
 use super::connect::connect_any;
 use super::failure::Hinted;
-use super::service::{Service, Transport, error_code, status_error, within};
+use super::service::{Service, Transport, error_code, status_error};
 use super::unreachable;
 
 /// Room for the status of a large cluster with many problems.
@@ -99,8 +99,7 @@ impl Admin {
     ) -> anyhow::Result<Documents> {
         let namespace = namespace.map(ToString::to_string).unwrap_or_default();
         let request = v1::WatchClusterRequest { namespace };
-        let responses = self.call_newer(self.timeout, self.client().watch_cluster(request)).await;
-        Ok(Documents(responses.context("watch the cluster")?))
+        Ok(Documents(self.call("watch the cluster", self.client().watch_cluster(request)).await?))
     }
 
     /// Finds out why a client gets no messages. With `follow`, the node also begins to record the
@@ -114,43 +113,17 @@ impl Admin {
         let namespace = namespace.map(ToString::to_string).unwrap_or_default();
         let Question { about, topic } = question.clone();
         let request = v1::WhyRequest { about, topic, namespace, follow };
-        let timeout = self.timeout.max(PEERS_TIMEOUT_MIN);
-        let response = self.call_newer(timeout, self.client().why(request)).await;
-        let response = response.context("find the cause")?;
+        let slow = self.with_min_timeout(PEERS_TIMEOUT_MIN);
+        let response = slow.call("find the cause", self.client().why(request)).await?;
         serde_json::from_str(&response.json).context("read the answer")
     }
 
     pub(super) async fn usage(&self, namespace: Option<&Namespace>) -> anyhow::Result<UsageReport> {
         let namespace = namespace.map(ToString::to_string).unwrap_or_default();
         let request = v1::UsageRequest { namespace };
-        let timeout = self.timeout.max(PEERS_TIMEOUT_MIN);
-        let response = self.call_newer(timeout, self.client().usage(request)).await;
-        serde_json::from_str(&response.context("get the usage")?.json).context("read the usage")
-    }
-
-    /// Waits for the response to a call that earlier versions don't have.
-    async fn call_newer<T>(
-        &self,
-        timeout: Duration,
-        call: impl Future<Output = Result<Response<T>, Status>>,
-    ) -> anyhow::Result<T> {
-        match within(timeout, &self.address, call).await? {
-            Err(status) if status.code() == Code::Unimplemented => {
-                Err(self.unknown_call(status).await)
-            }
-            response => response.map_err(status_error),
-        }
-    }
-
-    /// The error of a call that the server does not know. If it is a node, the error names its
-    /// version.
-    async fn unknown_call(&self, status: Status) -> anyhow::Error {
-        let Ok(report) = self.status().await else { return status_error(status) };
-        let (name, version) = (report.node.name, report.node.version);
-        let what = format!("node {name} has version {version}, which does not know this command");
-        let own = env!("CARGO_PKG_VERSION");
-        let hint = format!("upgrade the node to {own}, or use another one: --node ADDR");
-        Hinted { what, hint }.into()
+        let slow = self.with_min_timeout(PEERS_TIMEOUT_MIN);
+        let response = slow.call("get the usage", self.client().usage(request)).await?;
+        serde_json::from_str(&response.json).context("read the usage")
     }
 }
 

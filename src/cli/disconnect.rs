@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::json;
-use tonic::{Code, Request, Status};
+use tonic::Request;
 use waxwing_config::value::parse_duration;
 use waxwing_proto::v1;
 use waxwing_status::Question;
@@ -56,24 +56,10 @@ pub(super) async fn run(args: &DisconnectArgs, globals: &Globals) -> anyhow::Res
         request.metadata_mut().insert("waxwing-namespace", namespace.parse()?);
     }
     let call = async {
-        match control.client().remove_user(request).await {
-            Err(status) if status.code() == Code::Unimplemented && topic.is_some() => {
-                Err(Status::failed_precondition("this node has no --topic; upgrade it"))
-            }
-            // Earlier versions have only this method.
-            Err(status) if status.code() == Code::Unimplemented => {
-                let (namespace, user) = (namespace.clone(), user.clone());
-                let request = v1::DisconnectUserRequest { namespace, user, refuse_for };
-                let done = control.client().disconnect_user(request).await?;
-                Ok(done.map(|it| (None, it.unconfirmed)))
-            }
-            removed => {
-                let removed = removed?;
-                let used = removed.metadata().get("waxwing-namespace");
-                let used = used.and_then(|name| name.to_str().ok()).map(str::to_owned);
-                Ok(removed.map(|it| (used, it.unconfirmed)))
-            }
-        }
+        let removed = control.client().remove_user(request).await?;
+        let used = removed.metadata().get("waxwing-namespace");
+        let used = used.and_then(|name| name.to_str().ok()).map(str::to_owned);
+        Ok(removed.map(|it| (used, it.unconfirmed)))
     };
     let (used, unconfirmed) = control.call("disconnect the user", call).await?;
     let namespace = used.or_else(|| is_named.then_some(namespace));

@@ -1,15 +1,13 @@
 //! Changes files that nodes read, such as the access file. Each change is atomic, and only one
 //! command at a time changes a file.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use nix::errno::Errno;
-use nix::fcntl::{Flock, FlockArg};
 use waxwing_runtime::supervise::Clock;
 
 /// How long to wait for the lock. A change takes milliseconds. But every process that can read the
@@ -22,7 +20,7 @@ const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub(super) struct Editing {
     path: PathBuf,
-    _folder: Flock<File>,
+    _folder: File,
 }
 
 impl Editing {
@@ -37,23 +35,19 @@ impl Editing {
         let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let folder = folder.unwrap_or_else(|| Path::new(".")).to_owned();
         let shown = folder.display();
-        let mut open = File::open(&folder).with_context(|| format!("lock {shown}"))?;
+        let open = File::open(&folder).with_context(|| format!("lock {shown}"))?;
         let clock = Clock::new();
         let until = clock.now() + wait;
         loop {
-            let (unlocked, errno) = match Flock::lock(open, FlockArg::LockExclusiveNonblock) {
-                Ok(folder) => return Ok(Self { path, _folder: folder }),
-                Err(failed) => failed,
-            };
-            match errno {
-                Errno::EWOULDBLOCK | Errno::EINTR if clock.now() < until => open = unlocked,
-                Errno::EWOULDBLOCK | Errno::EINTR => anyhow::bail!(
+            match open.try_lock() {
+                Ok(()) => return Ok(Self { path, _folder: open }),
+                Err(TryLockError::WouldBlock) if clock.now() < until => pause(),
+                Err(TryLockError::WouldBlock) => anyhow::bail!(
                     "another process has locked {shown} for {} s, so nothing was changed; find the process with: lsof {shown}",
                     wait.as_secs()
                 ),
-                errno => return Err(errno).with_context(|| format!("lock {shown}")),
+                Err(error) => return Err(error).with_context(|| format!("lock {shown}")),
             }
-            pause();
         }
     }
 

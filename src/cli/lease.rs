@@ -320,7 +320,7 @@ async fn list(prefix: &str, limit: u32, globals: &Globals) -> anyhow::Result<()>
     )]
     let now = std::time::SystemTime::now();
     line(&rows::table(&found.leases, now))?;
-    if let Some(notice) = partial_list(found.leases.len(), found.total, limit) {
+    if let Some(notice) = partial_list(found.leases.len(), found.total) {
         print_notice(globals, &notice);
     }
     Ok(())

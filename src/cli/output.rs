@@ -258,12 +258,10 @@ pub fn thousands(number: u64) -> String {
 }
 
 /// Says that a list shows only some items, and how to see more. `None` if it shows all.
-pub fn partial_list(shown: usize, total: u64, limit: u32) -> Option<String> {
+pub fn partial_list(shown: usize, total: u64) -> Option<String> {
     let shown = shown as u64;
-    // Older nodes end a list at 10,000 items.
-    let is_cut = shown < u64::from(limit);
-    let advice = if is_cut { "this node lists no more" } else { "--limit N shows more" };
-    (shown < total).then(|| format!("{} of {}: {advice}", thousands(shown), thousands(total)))
+    (shown < total)
+        .then(|| format!("{} of {}: --limit N shows more", thousands(shown), thousands(total)))
 }
 
 /// Formats a duration with its two largest units: `4m12s`.

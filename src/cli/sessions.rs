@@ -56,7 +56,7 @@ pub(super) async fn run(args: SessionsArgs, globals: &Globals) -> anyhow::Result
                 return json(&serde_json::json!({ "sessions": sessions, "total": total }));
             }
             line(&list(&sessions))?;
-            if let Some(notice) = partial_list(sessions.len(), total, limit) {
+            if let Some(notice) = partial_list(sessions.len(), total) {
                 print_notice(globals, &notice);
             }
             Ok(())

@@ -276,13 +276,8 @@ fn control_characters_are_escaped() {
 
 #[test]
 fn partial_list_advises_what_shows_more() {
-    for (shown, total, limit, expected) in [
-        (100, 11_000, 100, Some("100 of 11,000: --limit N shows more")),
-        (10_000, 11_000, 20_000, Some("10,000 of 11,000: this node lists no more")),
-        (11_000, 11_000, 20_000, None),
-    ] {
-        assert_eq!(partial_list(shown, total, limit).as_deref(), expected);
-    }
+    assert_eq!(partial_list(100, 11_000).as_deref(), Some("100 of 11,000: --limit N shows more"));
+    assert_eq!(partial_list(11_000, 11_000), None);
 }
 
 #[test]

@@ -167,7 +167,7 @@ async fn show(args: &InspectArgs, globals: &Globals) -> anyhow::Result<()> {
             std::io::stdin().take(TOKEN_LEN_MAX as u64 * 2 + 8).read_to_end(&mut bytes)?;
         }
     }
-    let text = decode(bytes).map_err(|what| anyhow::anyhow!("the token {what}"))?;
+    let text = decode(&bytes).map_err(|what| anyhow::anyhow!("the token {what}"))?;
     let text = text.trim();
     let Some((header, claims)) = inspect(text) else {
         anyhow::bail!(

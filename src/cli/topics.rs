@@ -61,14 +61,7 @@ pub(super) async fn run(args: TopicsArgs, globals: &Globals) -> anyhow::Result<(
             }
             line(&list(&topics))?;
             if more {
-                // Older nodes end a list at 10,000 topics.
-                let is_cut = topics.len() < limit as usize;
-                let advice = if is_cut {
-                    "there are more, but this node lists no more; use a longer prefix"
-                } else {
-                    "there are more; use --limit N or a longer prefix"
-                };
-                print_notice(globals, advice);
+                print_notice(globals, "there are more; use --limit N or a longer prefix");
             }
             Ok(())
         }

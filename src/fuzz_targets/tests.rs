@@ -1,4 +1,4 @@
-//! Parses the fuzzing corpora and the recorded frames of all releases.
+//! Parses the fuzzing corpora and the recorded frames of the last release.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -55,31 +55,7 @@ fn current_frames() -> Vec<(&'static str, &'static str, Vec<u8>)> {
     all
 }
 
-/// What a parser reads from a frame. Fields that later releases have added count only if the frame
-/// has them.
-fn meaning(parser: impl Fn(&[u8]) -> Option<String>, frame: &[u8]) -> Option<String> {
-    const ABSENT: [&str; 13] = [
-        ", coverage: Coverage([])",
-        ", ended_at: None",
-        ", ended_ago: None",
-        ", has_lost_values: false",
-        ", highest: Stamp(0)",
-        ", is_missing: false",
-        ", is_restored: false",
-        ", key: None",
-        ", keys: []",
-        ", logs: []",
-        ", next: Stamp(0), is_value_lost: false",
-        ", offer: None",
-        ", stamp: None",
-    ];
-    let text = parser(frame)?.replace("}, Stamp(0))", "})");
-    let text =
-        text.replace("Position { starts: ", "Position(").replace(", receipts: Receipts([]) }", ")");
-    Some(ABSENT.iter().fold(text, |text, field| text.replace(field, "")))
-}
-
-/// Every later release must understand a release's frames in the same way. `WAXWING_RECORD=1`
+/// The next release must understand a release's frames in the same way. `WAXWING_RECORD=1`
 /// records the frames that no release has written yet. It never changes a record.
 #[test]
 fn recorded_frames_keep_their_meaning() {
@@ -97,7 +73,7 @@ fn recorded_frames_keep_their_meaning() {
             std::env::var_os("WAXWING_RECORD").is_some(),
             "{parser}/{name} is not recorded: run this test with WAXWING_RECORD=1"
         );
-        let summary = meaning(super::by_name(parser), &bytes).expect("an encoded frame decodes");
+        let summary = super::by_name(parser)(&bytes).expect("an encoded frame decodes");
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(&file, &bytes).unwrap();
         fs::write(file.with_extension("txt"), summary).unwrap();
@@ -110,7 +86,7 @@ fn recorded_frames_keep_their_meaning() {
                     continue;
                 }
                 let wanted = fs::read_to_string(file.with_extension("txt")).unwrap();
-                let summary = meaning(parser, &fs::read(&file).unwrap());
+                let summary = parser(&fs::read(&file).unwrap());
                 assert_eq!(summary.as_deref(), Some(&*wanted), "{}", file.display());
                 replayed += 1;
             }

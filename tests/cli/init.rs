@@ -49,7 +49,7 @@ impl Folder {
     }
 
     fn read(&self, name: &str) -> String {
-        waxwing_config::text::decode(fs::read(self.path.join(name)).unwrap()).unwrap()
+        waxwing_config::text::decode(&fs::read(self.path.join(name)).unwrap()).unwrap()
     }
 
     fn write(&self, name: &str, bytes: impl AsRef<[u8]>) {
@@ -261,6 +261,7 @@ fn frameworks_receive_the_public_address() {
     folder.ok("init --for host --domain a.example");
     for (flags, expected) in [
         ("laravel", "\nPUSHER_HOST=a.example\nPUSHER_PORT=443\nPUSHER_SCHEME=https\n"),
+        ("rails", "WAXWING_TURBO_KEY="),
         ("laravel", "\nPUSHER_PATH=/_waxwing/\n"),
         ("laravel -n tenant-7", "\nPUSHER_APP_KEY=shop.tenant-7\n"),
         ("rails", "\nWAXWING_CABLE_URL=wss://a.example/_waxwing/cable/shop\n"),

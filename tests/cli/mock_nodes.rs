@@ -216,7 +216,7 @@ impl Admin for MockNode {
     ) -> Answer<Self::WatchClusterStream> {
         let namespace = &request.get_ref().namespace;
         self.record(&request, &format!("watch {namespace}"));
-        let json = operators::overview(namespace).ok_or_else(|| Status::unimplemented(""))?;
+        let json = operators::overview(namespace);
         // The stream breaks after its first document.
         let documents =
             vec![Ok(v1::WatchClusterResponse { json }), Err(Status::unavailable("gone"))];
@@ -225,9 +225,7 @@ impl Admin for MockNode {
 
     async fn usage(&self, request: Request<v1::UsageRequest>) -> Answer<v1::UsageResponse> {
         let json = operators::usage(&request.get_ref().namespace);
-        Ok(Response::new(v1::UsageResponse {
-            json: json.ok_or_else(|| Status::unimplemented(""))?,
-        }))
+        Ok(Response::new(v1::UsageResponse { json }))
     }
 
     async fn why(&self, request: Request<v1::WhyRequest>) -> Answer<v1::WhyResponse> {
@@ -235,7 +233,6 @@ impl Admin for MockNode {
         self.record(&request, &format!("why {about:?} {topic:?} {namespace:?} {follow}"));
         let is_followed = self.requests.lock().iter().any(|request| request.ends_with("true"));
         let json = operators::answer(about, topic, is_followed);
-        let json = json.ok_or_else(|| Status::unimplemented(""))?;
         Ok(Response::new(v1::WhyResponse { json }))
     }
 }

@@ -7,11 +7,8 @@ use serde_json::{Value, json};
 
 use crate::mock_nodes::MockNodes;
 
-/// A namespace whose node knows neither request.
-const OLD: &str = "old";
-
 /// The state of a cluster in which b is down.
-pub(crate) fn overview(namespace: &str) -> Option<String> {
+pub(crate) fn overview(namespace: &str) -> String {
     let document = json!({
         "cluster": "test",
         "node": "a",
@@ -37,11 +34,11 @@ pub(crate) fn overview(namespace: &str) -> Option<String> {
         "topics": [{ "namespace": "acme", "topic": "room:7", "published": 41.0, "subscriptions": 9 }],
         "later": { "fields": "are ignored" },
     });
-    (namespace != OLD).then(|| document.to_string())
+    document.to_string()
 }
 
 /// The nodes know the user 42, and no other client. Like real ones, they try both orders.
-pub(crate) fn answer(about: &str, topic: &str, is_followed: bool) -> Option<String> {
+pub(crate) fn answer(about: &str, topic: &str, is_followed: bool) -> String {
     let (about, topic) = if topic == "42" { (topic, about) } else { (about, topic) };
     let message = |id: &str| json!({ "id": id, "node": "b", "event": "said\u{7}", "bytes": 12 });
     let unknown = json!({
@@ -77,7 +74,7 @@ pub(crate) fn answer(about: &str, topic: &str, is_followed: bool) -> Option<Stri
         "later": { "fields": "are ignored" },
     });
     let answer = if about == "42" { known } else { unknown };
-    (about != OLD).then(|| answer.to_string())
+    answer.to_string()
 }
 
 #[test]
@@ -179,13 +176,13 @@ fn top_shows_the_cluster_and_connects_again() {
 }
 
 /// Node b does not answer for the namespace `acme`.
-pub(crate) fn usage(namespace: &str) -> Option<String> {
+pub(crate) fn usage(namespace: &str) -> String {
     let silent = (namespace == "acme").then(|| json!({ "name": "b", "reason": "it is down" }));
     let document = json!({
         "namespaces": { "acme": { "published": 1 }, "shop": { "delivered": 2000 } },
         "silent": silent.as_slice(),
     });
-    (namespace != OLD).then(|| document.to_string())
+    document.to_string()
 }
 
 #[test]
@@ -196,15 +193,5 @@ fn usage_lists_busiest_first_and_fails_if_incomplete() {
         let first = ran.stdout.lines().nth(1).expect("a row");
         assert!(first.starts_with("shop") && first.contains("2,000"), "{first}");
         assert_eq!((ran.code, ran.stderr.contains("node b (it is down)")), (code, code == 1));
-    }
-}
-
-#[test]
-fn older_node_is_named_with_its_version() {
-    let nodes = MockNodes::start();
-    for args in [&["top", "-n", OLD][..], &["why", OLD], &["usage", "-n", OLD]] {
-        let ran = nodes.run(args);
-        assert_eq!((ran.code, ran.stdout.as_str()), (1, ""), "{args:?}");
-        assert!(ran.stderr.contains("node a has version 0.0.9"), "{args:?}: {}", ran.stderr);
     }
 }

@@ -9,7 +9,7 @@ use cluster_tests::cluster::{Cluster, Lab, Options};
 use cluster_tests::history::Recorder;
 use cluster_tests::{faults, leases, ports, wait};
 use tempfile::TempDir;
-use waxwing::proxy::{Proxy, ProxyHandle};
+use waxwing_dev::proxy::{Proxy, ProxyHandle};
 use waxwing_runtime::supervise::{Clock, Shutdown, Supervisor};
 
 pub(crate) const NODES: usize = 5;

@@ -9,7 +9,7 @@ use cluster_tests::wait::TIMEOUT;
 use cluster_tests::{check, gate};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use waxwing::proxy::ProxyHandle;
+use waxwing_dev::proxy::ProxyHandle;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::supervise::Clock;
 

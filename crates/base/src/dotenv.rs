@@ -8,7 +8,7 @@ pub const DEV_SECRET: &str = "WAXWING_DEV_SECRET";
 
 /// The value of the last line `NAME=value`. The line may have `export`, quotes and a comment.
 pub fn get<'a>(text: &'a str, name: &str) -> Option<&'a str> {
-    text.trim_start_matches('\u{feff}').split(['\n', '\r']).rev().find_map(|line| {
+    text.split(['\n', '\r']).rev().find_map(|line| {
         let line = line.trim();
         let line = line.strip_prefix("export ").unwrap_or(line).trim_start();
         let value = line.strip_prefix(name)?.trim_start().strip_prefix('=')?;
@@ -24,7 +24,7 @@ mod tests {
     fn value_is_found_however_it_is_written() {
         for (text, expected) in [
             ("A=1", Some("1")),
-            ("\u{feff}A=1\r\nB=2\r\n", Some("1")),
+            ("A=1\r\nB=2\r\n", Some("1")),
             ("  export A = 1  # one", Some("1")),
             ("A=\"a # b\" # c", Some("a # b")),
             ("A='a=b'", Some("a=b")),

@@ -19,5 +19,6 @@ pub mod shrink;
 pub mod silence;
 pub mod slices;
 pub mod terminal;
+pub mod text;
 pub mod traceparent;
 pub mod types;

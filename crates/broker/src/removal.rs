@@ -92,9 +92,7 @@ impl Broker {
             let app = policy.as_ref().and_then(|policy| policy.app_of(&removal.namespace));
             let is_own =
                 |name: &str| name == removal.namespace || app.is_some_and(|app| app.has(name));
-            // Only an operator's removal also goes to the list of earlier versions, because writing
-            // that list is slow.
-            control.store_removal(request.by, &removal, &is_own, auth.may_admin().is_ok()).await?;
+            control.store_removal(request.by, &removal, &is_own).await?;
 
             // A name has two entries while the group replaces a member.
             let mut members = BTreeMap::<String, bool>::new();

@@ -64,7 +64,5 @@ pub fn dotenv_text() -> String {
     let path = Path::new(dotenv::FILE);
     // Reading a pipe would wait for a writer.
     let bytes = path.is_file().then(|| std::fs::read(path).ok()).flatten();
-    // UTF-16 without its zeros and its byte-order mark is ASCII.
-    let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).replace('\0', "");
-    text.trim_start_matches(char::REPLACEMENT_CHARACTER).to_owned()
+    waxwing_base::text::decode(&bytes.unwrap_or_default()).unwrap_or_else(|lossy| lossy)
 }

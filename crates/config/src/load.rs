@@ -255,7 +255,7 @@ pub(super) fn read_file(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
     let file = std::fs::File::open(path).map_err(failed)?;
     file.take(FILE_LEN_MAX).read_to_end(&mut bytes).map_err(failed)?;
-    text::decode(bytes)
+    text::decode(&bytes)
 }
 
 fn dial_override(text: &str) -> Result<(NodeName, SocketAddr), String> {

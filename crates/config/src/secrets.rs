@@ -100,7 +100,7 @@ pub fn read_private(path: &Path) -> Result<String, InvalidValue> {
 pub(super) fn read_cluster_secrets(path: &Path) -> Result<String, InvalidValue> {
     let bytes = read_bytes(path, true, FILE_LEN_MAX)?;
     let mark = if bytes.starts_with(text::MARK_BYTES) { text::MARK } else { "" };
-    let text = text::decode(bytes).map_err(|what| format!("{} {what}", path.display()))?;
+    let text = text::decode(&bytes).map_err(|what| format!("{} {what}", path.display()))?;
     Ok(format!("{mark}{text}"))
 }
 
@@ -143,7 +143,7 @@ pub fn read_public(path: &Path) -> Result<String, InvalidValue> {
 
 fn read(path: &Path, is_secret: bool, len_max: u64) -> Result<String, InvalidValue> {
     let bytes = read_bytes(path, is_secret, len_max)?;
-    text::decode(bytes).map_err(|what| format!("{} {what}", path.display()))
+    text::decode(&bytes).map_err(|what| format!("{} {what}", path.display()))
 }
 
 fn read_bytes(path: &Path, is_secret: bool, len_max: u64) -> Result<Vec<u8>, InvalidValue> {

@@ -138,8 +138,7 @@ impl<'a> TlsOptions<'a> {
 #[expect(clippy::disallowed_methods, reason = "runs at the start")]
 fn certificates(option: &str, path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let text = read_public(Path::new(path)).map_err(|why| format!("{option}: {why}"))?;
-    let all: Result<Vec<_>, _> =
-        CertificateDer::pem_slice_iter(text.trim_start_matches('\u{feff}').as_bytes()).collect();
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
     (all.ok().filter(|all| !all.is_empty()))
         .ok_or_else(|| format!("{option}: {path} has no certificate; name a PEM file"))
 }

@@ -6,7 +6,6 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use prost::Message;
-use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
 use super::convert::status;
@@ -23,8 +22,6 @@ const ITEM_PREFIX_LEN: usize = 6;
 pub struct PageRequest {
     list: &'static str,
     size: usize,
-    /// The limit for the response, in bytes.
-    len_max: usize,
     after: Vec<u8>,
 }
 
@@ -47,18 +44,7 @@ impl PageRequest {
             let key = key.and_then(|key| key.strip_prefix(b"\0")).filter(|key| !key.is_empty());
             key.ok_or_else(malformed)?.to_vec()
         };
-        Ok(Self { list, size, len_max: ANSWER_LEN_MAX, after })
-    }
-
-    /// Lifts the length limit for the command line of version 0.1.0, which accepts long responses
-    /// and does not request the next page. It has the user agent of its library. Clients that
-    /// request pages, and libraries of other languages, keep the limit.
-    pub fn for_client(mut self, metadata: &MetadataMap) -> Self {
-        let agent = metadata.get("user-agent").and_then(|agent| agent.to_str().ok());
-        if self.after.is_empty() && agent.is_some_and(|agent| agent.starts_with("tonic/")) {
-            self.len_max = usize::MAX;
-        }
-        self
+        Ok(Self { list, size, after })
     }
 
     /// The key that the page begins after; empty for the first page.
@@ -82,7 +68,7 @@ impl PageRequest {
         for (key, item) in items {
             len += item.encoded_len() + ITEM_PREFIX_LEN;
             // One item always fits, or the list would never end.
-            let is_full = page.items.len() >= self.size || len > self.len_max - REST_LEN;
+            let is_full = page.items.len() >= self.size || len > ANSWER_LEN_MAX - REST_LEN;
             if let Some(last) = last.as_ref().filter(|_| is_full) {
                 page.next_page_token = self.token(last);
                 break;
@@ -150,26 +136,6 @@ mod tests {
                 }
             }
             assert!(listed.iter().eq(&names), "{len}");
-        }
-    }
-
-    #[test]
-    fn released_command_line_gets_a_long_list_at_once() {
-        let names = ["a", "b", "c"];
-        for (agent, token, expected) in [
-            (Some("tonic/0.14.9"), false, 3),
-            (Some("tonic/0.14.9"), true, 1),
-            (Some("grpc-python/1.76.0"), false, 1),
-            (None, false, 1),
-        ] {
-            let mut metadata = MetadataMap::new();
-            if let Some(agent) = agent {
-                metadata.insert("user-agent", agent.parse().unwrap());
-            }
-            let token = if token { URL_SAFE_NO_PAD.encode("names\0 ") } else { String::new() };
-            let request = PageRequest::new("names", 0, &token).unwrap().for_client(&metadata);
-            let page = request.fill(names.map(|name| (name, item(name, 2 << 20))));
-            assert_eq!(page.items.len(), expected, "{agent:?}");
         }
     }
 

@@ -60,12 +60,11 @@ pub(super) enum Call {
         node: Arc<str>,
         upto: u64,
         ended_at: Time,
-        /// `None` from version 0.5.0.
-        generation: Option<u64>,
+        generation: u64,
     },
     /// Announces the stamps of the values of topics with `latest`.
     Latest(Vec<(Topic, Stamp)>),
-    /// Looks up the keys of latest values. Version 0.5.0 refuses it.
+    /// Looks up the keys of latest values.
     Keys(Vec<(Topic, OnceKey)>),
 }
 
@@ -193,7 +192,7 @@ pub(super) fn call(call: &Call, now: Time) -> Bytes {
                 node: node.to_string(),
                 upto: *upto,
                 ended_ago_ms: millis(now.since(*ended_at)),
-                generation: generation.unwrap_or_default(),
+                generation: *generation,
             })
         }
         Call::Latest(topics) => {
@@ -260,7 +259,7 @@ pub(super) fn parse_call(
                 node: parse_node(&node)?,
                 upto,
                 ended_at: ago(now, Duration::from_millis(ended_ago_ms)),
-                generation: Some(generation).filter(|it| *it > 0),
+                generation,
             }
         }
         Kind::Latest(pb::LatestStamps { topics }) => {

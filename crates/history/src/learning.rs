@@ -22,7 +22,6 @@ use waxwing_base::types::{Namespace, NodeName, Replica, Time};
 use waxwing_membership::Member;
 use waxwing_pubsub::history::copies::OLD_AFTER;
 use waxwing_pubsub::history::{LogPart, Since, Start, StartInfo};
-use waxwing_pubsub::{Gap, GapReason};
 
 use self::decisions::{EndedStart, Knowledge, Treatment};
 use super::catch_up::RETRY;
@@ -237,7 +236,7 @@ impl HistoryService {
                 history.progress.lock().doubt(&node);
             }
             if current.is_some() {
-                history.copies.lock().set_found(start, Some(counting));
+                history.copies.lock().set_found(start, counting);
             }
             // A database has one version of each log.
             let compare =
@@ -319,7 +318,6 @@ impl HistoryService {
         (upto, generation): (u64, u64),
         ended_at: Time,
     ) {
-        let generation = Some(generation);
         self.on_restored(start, &node, upto, ended_at, generation);
         let call = Call::Restored { start, node, upto, ended_at, generation };
         self.call_all(&call, self.answer_limit()).await;
@@ -331,7 +329,7 @@ impl HistoryService {
         node: &Arc<str>,
         upto: u64,
         ended_at: Time,
-        generation: Option<u64>,
+        generation: u64,
     ) {
         let history = self.registry.history();
         history.turn_on();
@@ -341,12 +339,7 @@ impl HistoryService {
         history.copies.lock().set_found(start, generation);
         // The restored messages have missed the stamps that supersede them.
         self.latest.begin_again();
-        // A node of version 0.6.0 does not mention the restore when this node reads the end.
-        if self.knows_all_starts() && history.progress.lock().has_ended(start) == Some(false) {
-            self.links()
-                .report_unstored_history(&Gap::possible(Some(node.clone()), GapReason::MemberLost));
-        }
-        let (counting, is_old) = (generation.unwrap_or_default().max(1), self.is_old(ended_at));
+        let (counting, is_old) = (generation.max(1), self.is_old(ended_at));
         self.note_start(start, node, EndedStart { counting, upto: Some(upto), ended_at, is_old });
         self.read_again();
     }

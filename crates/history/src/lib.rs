@@ -79,7 +79,7 @@ use waxwing_base::types::{NodeName, Time, TopicHasher};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_link::LinksHandle;
 use waxwing_membership::MembershipHandle;
-use waxwing_pubsub::history::{SecondCopy, Start};
+use waxwing_pubsub::history::Start;
 use waxwing_pubsub::{Mailbox, Origin, Registry};
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::{Clock, SharedRun, Supervisor, Task};
@@ -293,7 +293,6 @@ impl HistoryService {
     /// `store`. `since` is the time of the publish. Returns whether it is copied, and whether it is
     /// stored.
     pub async fn confirm(&self, last: u64, store: bool, since: Time) -> (bool, bool) {
-        let was_alone = self.registry.history().acks.get() == SecondCopy::Alone;
         let copied = async {
             let (copied, limit) =
                 (self.registry.history().acks.acknowledged(last), self.copy_limit());
@@ -304,9 +303,7 @@ impl HistoryService {
         let (is_copied, is_written) =
             tokio::join!(copied, async { store && self.until_written(last).await });
         let has_copy = is_copied || is_written && self.until_next_copy(last).await;
-        // Across a partition, nodes of version 0.5.0 let positions pass a message without a copy.
-        let may_be_passed = !has_copy && !was_alone && !self.silent_members().is_empty();
-        (is_copied, is_written && !may_be_passed && self.survives_restore(last, has_copy).await)
+        (is_copied, is_written && self.survives_restore(last, has_copy).await)
     }
 
     /// The keeper may have died, and `stored` needs the copy of the next one.

@@ -1,5 +1,6 @@
 //! Publishing with `POST`: one payload to the topic in the path, or an array of messages.
 
+use core::fmt::NumBuffer;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::pin::{Pin, pin};
@@ -60,18 +61,18 @@ impl Published {
     /// The same JSON as serde's, but faster. `id` needs no escaping.
     fn json(&self) -> Vec<u8> {
         let Self { id, members, subscriptions, unknown, copies, stored, repeated } = self;
-        let (mut json, mut digits) = (String::with_capacity(160), itoa::Buffer::new());
+        let mut json = String::with_capacity(160);
         let truth = |is_true: bool| if is_true { "true" } else { "false" };
         json += r#"{"id":""#;
         json += id;
         json += r#"","members":"#;
-        json += digits.format(*members);
+        json += members.format_into(&mut NumBuffer::new());
         json += r#","subscriptions":"#;
-        json += digits.format(*subscriptions);
+        json += subscriptions.format_into(&mut NumBuffer::new());
         json += r#","unknown":"#;
-        json += digits.format(*unknown);
+        json += unknown.format_into(&mut NumBuffer::new());
         json += r#","copies":"#;
-        json += digits.format(*copies);
+        json += copies.format_into(&mut NumBuffer::new());
         json += r#","stored":"#;
         json += truth(*stored);
         json += r#","repeated":"#;

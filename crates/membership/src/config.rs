@@ -33,8 +33,6 @@ pub struct MembershipConfig {
     pub remembered: RememberedMembers,
     /// The Raft id in this node's data directory, or 0.
     pub raft_id: u64,
-    /// The name that this id has in the Raft group, if it is not `name`.
-    pub former_name: Option<NodeName>,
     /// The first secret seals, and every secret opens. Without secrets, the key is derived from the
     /// cluster's name.
     pub secrets: Vec<Secret>,
@@ -71,7 +69,6 @@ impl MembershipConfig {
             seeds: config.cluster.seeds.clone(),
             remembered: RememberedMembers::new(),
             raft_id: 0,
-            former_name: None,
             secrets: config.cluster.secrets.clone(),
             dial: config.cluster.dial.iter().cloned().collect(),
             gossip_interval: config.cluster.gossip_interval,

@@ -1,7 +1,6 @@
 //! The facts about the sender's cluster in the answer to a query, beside the names of the members.
 //!
-//! These facts are further lines in `Answer::members`. Each has a space, so it is no valid name,
-//! and version 0.5.0 ignores it. That version would reject an answer with another field.
+//! These facts are further lines in `Answer::members`. Each has a space, so it is no valid name.
 
 use waxwing_base::types::{Incarnation, NodeName};
 
@@ -29,18 +28,17 @@ impl Introduction {
         [format!("control {control}")].into_iter().chain(ids).chain(tombstones)
     }
 
-    /// Returns `None` for an answer of version 0.5.0.
-    pub(super) fn parse(lines: &[String]) -> Option<Self> {
+    pub(super) fn parse(lines: &[String]) -> Self {
         let values = |key| lines.iter().filter_map(move |line| line.strip_prefix::<&str>(key));
         let mut tombstones = Tombstones::default();
         for (name, tombstone) in values("removed ").filter_map(tombstone) {
             tombstones.add(&name, tombstone);
         }
-        Some(Self {
-            control: record::control(values("control ").next()?, None),
+        Self {
+            control: values("control ").next().and_then(|text| record::control(text, None)),
             raft_ids: values("id ").filter_map(|id| u64::from_str_radix(id, 16).ok()).collect(),
             tombstones,
-        })
+        }
     }
 }
 

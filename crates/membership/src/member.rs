@@ -82,7 +82,7 @@ pub struct Addresses {
     pub http: String,
     /// The address for Redis cluster clients. Empty without a Redis port.
     pub redis: String,
-    /// The address for Sentinel clients. Empty without `listen.redis`, and for version 0.5.0.
+    /// The address for Sentinel clients. Empty without `listen.redis`.
     pub redis_plain: String,
 }
 
@@ -143,8 +143,8 @@ pub struct ControlGroup {
     pub continues: Option<[u8; 16]>,
     /// The member still receives its copy of the state.
     pub lacks_copy: bool,
-    /// Whether a leader has recently confirmed the member's copy. `None` for version 0.5.0.
-    pub is_fresh: Option<bool>,
+    /// Whether a leader has recently confirmed the member's copy.
+    pub is_fresh: bool,
 }
 
 /// Rounded, and updated every few seconds at most, because every update goes to all members.

@@ -169,7 +169,7 @@ pub(super) fn control_text(membership: &RaftMembership) -> String {
         |group| {
             let continues = group.continues.map_or_else(|| "-".to_owned(), hex);
             let (written, lacks_copy) = (sign(group.written, "w"), sign(group.lacks_copy, "l"));
-            let is_fresh = group.is_fresh.map_or_else(|| "-".to_owned(), |it| it.to_string());
+            let is_fresh = group.is_fresh;
             format!("{} {written} {continues} {lacks_copy} {is_fresh}", hex(group.id))
         },
     );
@@ -193,7 +193,7 @@ pub(super) fn control(text: &str, format: Option<&str>) -> Option<RaftMembership
             written: fields.next()? == "w",
             continues: fields.next().and_then(group_id),
             lacks_copy: fields.next() == Some("l"),
-            is_fresh: fields.next().and_then(|it| it.parse().ok()),
+            is_fresh: fields.next() == Some("true"),
         }),
     };
     let format = format.and_then(|format| format.parse().ok()).unwrap_or(1);
@@ -235,7 +235,7 @@ mod tests {
                     written: false,
                     continues: Some([8; 16]),
                     lacks_copy: true,
-                    is_fresh: Some(false),
+                    is_fresh: false,
                 }),
                 format: 3,
             }),

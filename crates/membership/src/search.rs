@@ -7,7 +7,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use waxwing_base::types::{NodeName, Time};
+use waxwing_base::types::Time;
 use waxwing_runtime::log;
 
 use super::config::MembershipConfig;
@@ -35,18 +35,16 @@ pub(super) struct Search {
 pub(super) struct Searcher<'a> {
     address: SocketAddr,
     raft_id: u64,
-    former_name: Option<&'a NodeName>,
     control: Option<RaftMembership>,
     remembered: &'a RememberedMembers,
 }
 
 impl<'a> Searcher<'a> {
-    pub(super) fn of(config: &'a MembershipConfig, core: &'a Core) -> Self {
+    pub(super) fn of(config: &MembershipConfig, core: &'a Core) -> Self {
         let control = core.me.record.control;
         Self {
             address: core.me.address,
             raft_id: control.map_or(config.raft_id, |control| control.id),
-            former_name: config.former_name.as_ref(),
             control,
             remembered: &core.remembered,
         }
@@ -54,20 +52,13 @@ impl<'a> Searcher<'a> {
 
     /// Whether the sender's cluster has another live member with this node's name or Raft id.
     fn finds_original(&self, reply: &Reply) -> bool {
-        let is_listed = |name: &NodeName| reply.answer.members.iter().any(|it| it == name.as_str());
         reply.answer.holder.is_some_and(|holder| holder.address != self.address)
-            || match Introduction::parse(&reply.answer.members) {
-                Some(sender) => sender.raft_ids.contains(&self.raft_id),
-                None => self.former_name.is_some_and(is_listed),
-            }
+            || Introduction::parse(&reply.answer.members).raft_ids.contains(&self.raft_id)
     }
 
     /// Whether the sender belongs to this node's cluster.
     pub(super) fn knows(&self, reply: &Reply) -> bool {
-        let Some(sender) = Introduction::parse(&reply.answer.members) else {
-            let names = reply.answer.members.iter().filter_map(|it| NodeName::parse(it).ok());
-            return names.chain([reply.name.clone()]).any(|it| self.remembered.contains_key(&it));
-        };
+        let sender = Introduction::parse(&reply.answer.members);
         let [own, other] = [self.control, sender.control].map(|control| control?.group);
         let is_in_group = own
             .zip(other)
@@ -84,7 +75,7 @@ impl<'a> Searcher<'a> {
 
 /// Whether the sender has the Raft id of a live member with another name.
 fn is_copy(reply: &Reply, members: &Members) -> bool {
-    let sender = Introduction::parse(&reply.answer.members).and_then(|sender| sender.control);
+    let sender = Introduction::parse(&reply.answer.members).control;
     let mut others = members.iter().filter(|it| it.state.is_live() && it.name != reply.name);
     others.any(|it| it.control.zip(sender).is_some_and(|(own, sender)| own.id == sender.id))
 }
@@ -131,8 +122,7 @@ impl Search {
         self.queries += 1;
         for reply in shared.query(&[peer], ANSWER_WITHIN, 1).await {
             self.has_answer = true;
-            let tombstones =
-                Introduction::parse(&reply.answer.members).unwrap_or_default().tombstones;
+            let tombstones = Introduction::parse(&reply.answer.members).tombstones;
             let members = shared.members.borrow().clone();
             let mut core = shared.core.lock();
             tombstones
@@ -145,7 +135,7 @@ impl Search {
 
 #[cfg(test)]
 mod tests {
-    use waxwing_base::types::Incarnation;
+    use waxwing_base::types::{Incarnation, NodeName};
 
     use super::*;
     use crate::envelope::Answer;
@@ -169,39 +159,28 @@ mod tests {
             RememberedMember { address, raft_id, incarnation, is_durable }
         };
         let remembered = [(name("b"), member(2, true)), (name("c"), member(3, false))].into();
-        let former_name = Some(&name("a"));
-        let searcher = Searcher {
-            address,
-            raft_id: 1,
-            former_name,
-            control: control(1, 7),
-            remembered: &remembered,
-        };
-        // Each row: the names that the sender lists, its own first; its group and the Raft ids, or
-        // none for version 0.5.0; whether it is known; whether it has the original.
-        for (names, facts, is_known, has_original) in [
-            ("b", Some((7, &[2][..])), true, false),
-            ("renamed", Some((0, &[2])), true, false),
-            ("new", Some((7, &[9])), true, false),
-            ("b", Some((0, &[9])), true, false),
-            ("c", Some((8, &[9])), true, false),
-            ("b", Some((8, &[9])), false, false),
-            ("stranger", Some((0, &[9])), false, false),
-            ("b renamed", Some((7, &[2, 1])), true, true),
-            ("b a", Some((7, &[2, 9])), true, false),
-            ("new b", None, true, false),
-            ("stranger", None, false, false),
-            ("b a", None, true, true),
+        let searcher =
+            Searcher { address, raft_id: 1, control: control(1, 7), remembered: &remembered };
+        // Each row: the names that the sender lists, its own first; its group and the Raft ids;
+        // whether it is known; whether it has the original.
+        for (names, group, ids, is_known, has_original) in [
+            ("b", 7, &[2][..], true, false),
+            ("renamed", 0, &[2], true, false),
+            ("new", 7, &[9], true, false),
+            ("b", 0, &[9], true, false),
+            ("c", 8, &[9], true, false),
+            ("b", 8, &[9], false, false),
+            ("stranger", 0, &[9], false, false),
+            ("b renamed", 7, &[2, 1], true, true),
+            ("b a", 7, &[2, 9], true, false),
         ] {
             let mut members: Vec<_> = names.split(' ').map(str::to_owned).collect();
-            if let Some((group, ids)) = facts {
-                let (control, raft_ids) = (control(ids[0], group), ids.to_vec());
-                members.extend(Introduction { control, raft_ids, ..Default::default() }.lines());
-            }
+            let (control, raft_ids) = (control(ids[0], group), ids.to_vec());
+            members.extend(Introduction { control, raft_ids, ..Default::default() }.lines());
             let name = name(&members[0]);
             let reply = Reply { address, name, answer: Answer { members, ..Answer::default() } };
             let found = (searcher.knows(&reply), searcher.finds_original(&reply));
-            assert_eq!(found, (is_known, has_original), "{names} {facts:?}");
+            assert_eq!(found, (is_known, has_original), "{names} {group} {ids:?}");
         }
     }
 }

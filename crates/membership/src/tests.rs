@@ -103,7 +103,6 @@ impl Setting {
             incarnations: self.incarnations,
             remembered: Default::default(),
             raft_id: 0,
-            former_name: None,
             zone: String::new(),
         };
         let supervisor = Supervisor::new(Shutdown::new());

@@ -11,7 +11,6 @@ use std::sync::atomic::AtomicUsize;
 
 use anyhow::Context as _;
 use futures_util::FutureExt as _;
-use waxwing_base::types::NodeName;
 use waxwing_broker::{Authenticator, Broker};
 use waxwing_changes::{Changes, ChangesDeps};
 use waxwing_config::Config;
@@ -90,9 +89,6 @@ pub(super) async fn start(
     if let Some(data_dir) = &config.node.data_dir {
         membership.remembered = MembersFile::new(data_dir).read(&control_store);
         membership.raft_id = control_store.identity().raft_id;
-        let own = control_store.members().find(|(id, _)| **id == membership.raft_id);
-        let name = own.and_then(|(_, member)| NodeName::parse(&member.name).ok());
-        membership.former_name = name.filter(|name| *name != config.node.name);
         // A node that has lost its store must not start a second group beside its members.
         control_config.has_seeds |= !membership.remembered.is_empty();
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use waxwing_base::types::Time;
-use waxwing_presence::{Delta, SHARDS};
+use waxwing_presence::SHARDS;
 
 use super::Replicator;
 use super::codec::Frame;
@@ -17,12 +17,6 @@ use super::shard::Shards;
 /// A node sends its mark this long before a linger ends, so that the answer usually arrives in
 /// time. The answer covers all lingers that end within this time after the mark.
 pub(super) const LEAD: Duration = Duration::from_millis(300);
-/// Version 0.6.0 can drop the answer to a mark when it receives the next one.
-const REPEAT_AFTER: Duration = Duration::from_secs(1);
-/// Version 0.6.0 answers at once. It counts as adopting for this long after it has sent a delta
-/// with `MANY` adoptions.
-const OLD_PEER_ADOPTS: Duration = Duration::from_millis(800);
-const MANY: usize = 50;
 
 /// The marks about adoptions between this node and one peer.
 #[derive(Debug, Default)]
@@ -30,8 +24,6 @@ pub(super) struct AdoptionMarks {
     /// This node has the adoptions that the peer had begun before this time.
     known_until: Time,
     open: Option<OpenMark>,
-    /// When the peer last sent many adoptions.
-    last_adopted: Option<Time>,
     /// The ticket of the peer's last mark, and what precedes the answer.
     owed: Option<(u64, Backlog)>,
 }
@@ -41,7 +33,7 @@ pub(super) struct AdoptionMarks {
 struct OpenMark {
     ticket: u64,
     since: Time,
-    sent: Option<Time>,
+    is_sent: bool,
     backlog: Backlog,
 }
 
@@ -69,11 +61,10 @@ impl AdoptionMarks {
         let open = self.open.get_or_insert_with(|| OpenMark {
             ticket: new_ticket(),
             since: now,
-            sent: None,
+            is_sent: false,
             backlog: Backlog::default(),
         });
-        open.sent = open.sent.filter(|sent| now.since(*sent) < REPEAT_AFTER);
-        open.sent.is_none()
+        !open.is_sent
     }
 
     pub(super) fn on_mark(&mut self, ticket: u64) {
@@ -84,16 +75,16 @@ impl AdoptionMarks {
 
     /// Whether a mark or an answer waits to be sent.
     pub(super) fn has_frames(&self) -> bool {
-        self.owed.is_some() || self.open.as_ref().is_some_and(|open| open.sent.is_none())
+        self.owed.is_some() || self.open.as_ref().is_some_and(|open| !open.is_sent)
     }
 
     /// The mark and the answer, each if its backlog is sent.
-    pub(super) fn take_frames(&mut self, shards: &Shards, sent: &Sent, now: Time) -> Vec<Frame> {
+    pub(super) fn take_frames(&mut self, shards: &Shards, sent: &Sent) -> Vec<Frame> {
         let mut frames = Vec::new();
-        if let Some(open) = self.open.as_mut().filter(|open| open.sent.is_none())
+        if let Some(open) = self.open.as_mut().filter(|open| !open.is_sent)
             && open.backlog.is_sent(shards, sent)
         {
-            open.sent = Some(now);
+            open.is_sent = true;
             frames.push(Frame::Mark { ticket: open.ticket, after_adoptions: true });
         }
         if let Some((ticket, _)) = self.owed.take_if(|(_, backlog)| backlog.is_sent(shards, sent)) {
@@ -102,21 +93,11 @@ impl AdoptionMarks {
         frames
     }
 
-    pub(super) fn on_answer(&mut self, ticket: u64, after_adoptions: bool, now: Time) {
-        let Some(open) = self.open.take_if(|open| open.ticket == ticket) else { return };
-        if after_adoptions || self.last_adopted.is_none_or(|at| now.since(at) >= OLD_PEER_ADOPTS) {
+    pub(super) fn on_answer(&mut self, ticket: u64) {
+        if let Some(open) = self.open.take_if(|open| open.ticket == ticket) {
             self.known_until = open.since;
         }
     }
-
-    pub(super) fn on_many_adoptions(&mut self, now: Time) {
-        self.last_adopted = Some(now);
-    }
-}
-
-pub(super) fn has_many_adoptions(delta: &Delta) -> bool {
-    let mut adopted = delta.adds.iter().filter(|entry| entry.claim.is_adopted());
-    delta.adds.len() >= MANY && adopted.nth(MANY - 1).is_some()
 }
 
 impl Replicator {

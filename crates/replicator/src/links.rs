@@ -13,7 +13,6 @@ use waxwing_presence::{
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 
-use super::adoptions::has_many_adoptions;
 use super::codec::{self, CodecError, Frame};
 use super::peer::{Log, PeerInner, PeerState};
 use super::pings::Ping;
@@ -96,9 +95,9 @@ impl StateHandler for Replicator {
                 }
                 peer.wake(state);
             }
-            Frame::Applied { ticket, after_adoptions } => {
+            Frame::Applied { ticket, .. } => {
                 let mut state = peer.state.lock();
-                state.adoptions.on_answer(ticket, after_adoptions, self.now());
+                state.adoptions.on_answer(ticket);
                 if let Some((_, since)) = state.mark.take_if(|(sent, _)| *sent == ticket) {
                     let took = self.now().since(since);
                     metrics::histogram!(names::PRESENCE_PROPAGATION).record(took);
@@ -177,9 +176,6 @@ impl Replicator {
         let (kind, relayed) = (delta.kind, delta.replica.name != peer.name);
         if !self.has_room_for(&peer.name, &log, &delta) {
             return;
-        }
-        if !relayed && has_many_adoptions(&delta) {
-            peer.state.lock().adoptions.on_many_adoptions(self.now());
         }
         let merged = self.change(shard, |tracker, diff, now| {
             tracker.set_part_margin(self.part_margin());

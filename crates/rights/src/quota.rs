@@ -472,7 +472,7 @@ mod tests {
         assert_eq!(digest(&["name = \"c\""]), None);
     }
 
-    /// Nodes of version 0.6.0 compare their digests with this one.
+    /// Nodes of the last release compare their digests with this one.
     #[test]
     fn digest_hashes_names_and_rules_as_json() {
         let mut quotas = Quotas::default();

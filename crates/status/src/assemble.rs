@@ -81,7 +81,7 @@ fn control(inputs: &StatusInputs) -> ControlStatus {
         leader: leader.map(|leader| leader.name.clone()).unwrap_or_default(),
         term: group.map_or(0, |group| group.term),
         quorum: group.is_some_and(|group| group.quorum),
-        fresh: Some(group.is_some_and(|group| group.is_fresh)),
+        fresh: group.is_some_and(|group| group.is_fresh),
         durable: report.durable,
         group: group.map(|group| group.group.to_string()).unwrap_or_default(),
         applied: group.map_or(0, |group| group.applied),

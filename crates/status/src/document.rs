@@ -209,8 +209,7 @@ pub struct ControlStatus {
     /// Whether namespaces, keys and leases can be changed, as far as this node knows.
     pub quorum: bool,
     /// Whether a leader with a quorum has recently confirmed that this node's copy lacks nothing.
-    /// `None` from a node of version 0.5.0.
-    pub fresh: Option<bool>,
+    pub fresh: bool,
     /// Whether this node stores the state on disk.
     pub durable: bool,
     /// Id of the Raft group. Empty if this node has no group yet.

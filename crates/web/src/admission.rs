@@ -2,6 +2,7 @@
 //!
 //! Invariant: a refused client holds no place of its address.
 
+use core::fmt::NumBuffer;
 use std::net::{IpAddr, SocketAddr};
 
 use axum::http::request::Parts;
@@ -110,12 +111,12 @@ pub(super) fn label_of(
 /// Like `to_string`, which takes four times as long for IPv4.
 fn text_of(address: SocketAddr) -> String {
     let SocketAddr::V4(address) = address else { return address.to_string() };
-    let (mut text, mut digits) = (String::with_capacity(21), itoa::Buffer::new());
+    let mut text = String::with_capacity(21);
     for (part, separator) in address.ip().octets().into_iter().zip(['.', '.', '.', ':']) {
-        text += digits.format(part);
+        text += part.format_into(&mut NumBuffer::new());
         text.push(separator);
     }
-    text + digits.format(address.port())
+    text + address.port().format_into(&mut NumBuffer::new())
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use crate::cli::connect::connect;
 use crate::cli::failure::Hinted;
 use crate::cli::service::{Service, Transport, error_code, status_error};
 
-/// Room for a list of 100,000 keys. Older nodes send lists without pages.
+/// Room for a backup.
 const ANSWER_LEN_MAX: usize = 128 << 20;
 /// Maximum number of keys or namespaces in one answer.
 pub(in crate::cli) const PAGE_LEN: u32 = 10_000;

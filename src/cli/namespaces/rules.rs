@@ -190,25 +190,6 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
     let slow = control.with_min_timeout(RULE_TIMEOUT_MIN);
     let changed = slow.call("change a topic rule", slow.client().set_topic_rule(request)).await?;
     let (row, not_applied) = (changed.namespace.unwrap_or_default(), changed.not_applied);
-    let rules = rules_of(&row);
-    let lacks = |has: fn(&RawTopicRule) -> bool| {
-        !rules.iter().any(|rule| rule.pattern == args.pattern && has(rule))
-    };
-    let ignored = if args.history_events.is_some() && lacks(|it| it.history_events.is_some()) {
-        Some("--history-events")
-    } else if args.store.is_some() && lacks(|it| it.store.is_some()) {
-        Some("--store")
-    } else if args.state.is_some() && lacks(|it| it.state.is_some()) {
-        Some("--state")
-    } else {
-        let given = args.client_presence_keys.map(|_| "--client-presence-keys");
-        given.filter(|_| lacks(|it| it.client_presence_keys.is_some()))
-    };
-    if let Some(option) = ignored {
-        anyhow::bail!(
-            "the node runs an earlier version, and has set the rule without {option}; upgrade all nodes, and repeat the command"
-        );
-    }
     if globals.wants_json() {
         json(&serde_json::json!({ "namespace": to_json(&row), "not_applied": not_applied }))?;
     } else {
@@ -224,6 +205,7 @@ pub(super) async fn run(args: &RuleArgs, globals: &Globals) -> anyhow::Result<()
         );
         print_notice(globals, &text);
     }
+    let rules = rules_of(&row);
     for pattern in without_handler(&rules) {
         let is_closed = rules.iter().any(|rule| rule.pattern == pattern && closes(rule));
         let what = if is_closed { "pages can't join" } else { "no event changes the state of" };

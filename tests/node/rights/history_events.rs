@@ -2,14 +2,12 @@
 
 use cluster_tests::browser::Browser;
 use cluster_tests::caller::Caller;
-use cluster_tests::grpc::code;
 use cluster_tests::in_process::{Cluster, connect, options};
 use cluster_tests::wait::within;
 use serde_json::{Value, json};
 use tonic::Status;
 use waxwing_client::{Confirm, Options, Outcome, Publish};
 use waxwing_config::Config;
-use waxwing_membership::RaftMembership;
 use waxwing_node::NodeHandle;
 use waxwing_proto::v1;
 use waxwing_proto::v1::control_client::ControlClient;
@@ -115,42 +113,4 @@ async fn history_keeps_only_the_named_events() {
         }
         assert_eq!(next(page).await, json!(["typing", 8, false]));
     }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn earlier_version_in_cluster_prevents_newer_settings() {
-    let (cluster, key) = cluster().await;
-    let b = cluster.node("b");
-    let refused = async {
-        loop {
-            let old = RaftMembership { format: 2, ..b.membership().me().control.unwrap() };
-            b.membership().set_control(old);
-            if let Err(refused) = set_rule(&b, &key).await {
-                return refused;
-            }
-        }
-    };
-    let refused = within("the rule is refused", refused).await;
-    assert_eq!(code(&refused), "old_members");
-    assert!(refused.message().contains("earlier version: b;"), "{refused:?}");
-
-    // A version that has `history_events` can still lack `state`.
-    let mut control = ControlClient::new(Caller::with_key(&key).service(&b).await);
-    let mut set_state = async |state| {
-        let old = RaftMembership { format: 3, ..b.membership().me().control.unwrap() };
-        b.membership().set_control(old);
-        let rule = Some(v1::TopicRule { pattern: "game".to_owned(), state, ..Default::default() });
-        let namespace = "default".to_owned();
-        control.set_topic_rule(v1::SetTopicRuleRequest { namespace, rule, remove: false }).await
-    };
-    let refused = async {
-        loop {
-            if let Err(refused) = set_state(Some(true)).await {
-                return refused;
-            }
-        }
-    };
-    let refused = within("the rule with state is refused", refused).await;
-    assert_eq!(code(&refused), "old_members");
-    assert!(refused.message().contains("state: the Raft group"), "{refused:?}");
 }

@@ -10,7 +10,7 @@ use crate::workspace::root;
 /// `cargo check --workspace --all-targets` on macOS, or find the name in nix's documentation for it.
 const PORTABLE_IN_NIX: &str = "self sys \
     errno Errno \
-    fcntl AT_FDCWD AtFlags Flock FlockArg \
+    fcntl AT_FDCWD AtFlags \
     resource Resource UsageWho getrlimit getrusage setrlimit \
     signal Signal SIGHUP kill killpg \
     statvfs \

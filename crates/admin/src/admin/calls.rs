@@ -136,10 +136,9 @@ pub(super) async fn list_sessions(
     request: Request<ListSessionsRequest>,
 ) -> Result<Response<ListSessionsResponse>, Status> {
     let view = RequestContext::view(&request, "")?;
-    let (metadata, _, request) = request.into_parts();
-    let ListSessionsRequest { slow, front, limit, page_token } = request;
+    let ListSessionsRequest { slow, front, limit, page_token } = request.into_inner();
     let limit = list_len(limit);
-    let page = PageRequest::new("sessions", limit, &page_token)?.for_client(&metadata);
+    let page = PageRequest::new("sessions", limit, &page_token)?;
     let after = match page.after_text()? {
         "" => None,
         id => Some(SessionId::parse(id).ok_or_else(pages::malformed)?),
@@ -181,10 +180,9 @@ pub(super) async fn list_topics(
     request: Request<ListTopicsRequest>,
 ) -> Result<Response<ListTopicsResponse>, Status> {
     let namespace = RequestContext::require_observe(&request)?.namespace().clone();
-    let (metadata, _, request) = request.into_parts();
-    let ListTopicsRequest { prefix, limit, page_token } = request;
+    let ListTopicsRequest { prefix, limit, page_token } = request.into_inner();
     let limit = list_len(limit);
-    let page = PageRequest::new("topics", limit, &page_token)?.for_client(&metadata);
+    let page = PageRequest::new("topics", limit, &page_token)?;
     // One item more than the page takes shows whether there is another page.
     let most = limit as usize + 1;
     let reports = admin.deps.router.topics(&namespace, &prefix, page.after(), most).await;

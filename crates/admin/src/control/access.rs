@@ -94,12 +94,8 @@ pub(super) async fn list_namespaces(
     request: Request<ListNamespacesRequest>,
 ) -> Result<Response<ListNamespacesResponse>, Status> {
     let view = RequestContext::view(&request, "")?;
-    let (metadata, _, request) = request.into_parts();
-    let ListNamespacesRequest { page_size, page_token } = request;
-    let mut page = PageRequest::new("namespaces", page_size, &page_token)?;
-    if page_size == 0 {
-        page = page.for_client(&metadata);
-    }
+    let ListNamespacesRequest { page_size, page_token } = request.into_inner();
+    let page = PageRequest::new("namespaces", page_size, &page_token)?;
     let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();
     let state = deps.control.state();
@@ -180,12 +176,8 @@ pub(super) async fn list_keys(
     request: Request<ListKeysRequest>,
 ) -> Result<Response<ListKeysResponse>, Status> {
     let view = RequestContext::view(&request, &request.get_ref().namespace)?;
-    let (metadata, _, request) = request.into_parts();
-    let ListKeysRequest { page_size, page_token, .. } = request;
-    let mut page = PageRequest::new("keys", page_size, &page_token)?;
-    if page_size == 0 {
-        page = page.for_client(&metadata);
-    }
+    let ListKeysRequest { page_size, page_token, .. } = request.into_inner();
+    let page = PageRequest::new("keys", page_size, &page_token)?;
     let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();
     let state = deps.control.state();

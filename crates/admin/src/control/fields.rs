@@ -41,16 +41,6 @@ pub(super) async fn set_topic_rule(
         let what = "a restart of the nodes would lose this rule, and open its topics; start the nodes with --data-dir DIR, or put the rule into the access file";
         return Err(status(Code::FailedPrecondition, "no_data_dir", what));
     }
-    if rule.history_events.is_some() && !remove {
-        deps.control.check_history_events().map_err(|why| {
-            status(Code::FailedPrecondition, "old_members", format!("history_events: {why}"))
-        })?;
-    }
-    if rule.state == Some(true) && !remove {
-        deps.control.check_topic_state().map_err(|why| {
-            status(Code::FailedPrecondition, "old_members", format!("state: {why}"))
-        })?;
-    }
     let is_overridden = deps.broker.authenticator().overrides_namespace(&namespace);
     let revision = change_field(deps, &by, |state| {
         if state.namespace(&namespace).is_none() {

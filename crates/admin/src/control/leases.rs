@@ -156,10 +156,9 @@ pub(super) async fn list_leases(
     request: Request<ListLeasesRequest>,
 ) -> Result<Response<ListLeasesResponse>, Status> {
     let scope = LeaseScope::of(&request)?;
-    let (metadata, _, request) = request.into_parts();
-    let ListLeasesRequest { prefix, limit, page_token } = request;
+    let ListLeasesRequest { prefix, limit, page_token } = request.into_inner();
     let limit = if limit == 0 { LIST_LEN } else { limit };
-    let page = PageRequest::new("leases", limit, &page_token)?.for_client(&metadata);
+    let page = PageRequest::new("leases", limit, &page_token)?;
     let after = page.after_text()?;
     let fresh = Some(deps.control.is_fresh().await);
     let applied = deps.control.applied();

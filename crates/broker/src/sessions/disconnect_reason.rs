@@ -96,7 +96,6 @@ impl fmt::Display for DisconnectReason {
             Self::ReportedLeft => f.write_str(
                 "this node was cut off, so a handler considers the client gone; connect and join again",
             ),
-            // Some older versions of `waxwing subscribe` search for this text.
             Self::Expired => f.write_str("the key that let it in has expired"),
             Self::Stalled(after) => {
                 write!(f, "the client read nothing for {} s while messages waited", after.as_secs())

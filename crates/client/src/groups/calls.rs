@@ -13,7 +13,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::codec;
 use super::responses::Responses;
-use super::stream::{Dialer, Stream, backoff, checked, error, explained};
+use super::stream::{Dialer, Stream, backoff, checked, error};
 use crate::codec::ServerEvent;
 use crate::event_queue::EventQueue;
 use crate::session::Reply;
@@ -86,7 +86,7 @@ impl Client {
         Err(match error.code.as_str() {
             "no_responders" => RequestError::NoResponders,
             "request_failed" => RequestError::Failed(error.message),
-            _ => ClientError::Refused(explained(error)).into(),
+            _ => ClientError::Refused(error).into(),
         })
     }
 }

@@ -147,7 +147,7 @@ impl Stream {
         self.events = others;
         let mut reply = reply
             .map_err(|why| ClientError::Unreachable { tried: vec![(self.address.clone(), why)] })?;
-        reply.error.take().map_or(Ok(reply), |error| Err(explained(error).into()))
+        reply.error.take().map_or(Ok(reply), |error| Err(error.into()))
     }
 
     /// Sends the bye and half-closes. `next` reports a failure.
@@ -178,18 +178,6 @@ pub(super) fn checked(frame: BytesMut, max: usize) -> Result<BytesMut, ServerErr
 
 pub(super) fn error(code: &str, message: &str, hint: &str) -> ServerError {
     ServerError { code: code.to_owned(), message: message.to_owned(), hint: hint.to_owned() }
-}
-
-/// A node of 0.3.0 has no code of its own for an unknown request.
-pub(super) fn explained(refusal: ServerError) -> ServerError {
-    if refusal.code == "invalid" && refusal.message.contains("unknown request") {
-        return error(
-            "older_node",
-            "the node runs a version without groups",
-            "upgrade all nodes to 0.4.0 or later",
-        );
-    }
-    refusal
 }
 
 /// The body of the HTTP/2 request. An empty frame ends it.

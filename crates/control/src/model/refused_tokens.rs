@@ -5,7 +5,7 @@
 //!   the list, so a removal rewrites few bytes, and needs no entry of its namespace. Each write
 //!   drops the expired entries of its list, whichever namespace they belong to.
 //! - The field `REFUSED_TOKENS` of a namespace has users who are removed from all its topics.
-//!   Earlier versions read only this field, so it has no entry for one topic.
+//!   Nodes only read this field, which stored data can have.
 //!
 //! Invariant: an entry that this version cannot read stays in its list, and the others apply.
 
@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use siphasher::sip::SipHasher24;
 use waxwing_rights::refused::Removed;
 
-use super::bounds::{FIELD_LEN_MAX, NOTE_LEN_MAX};
+use super::bounds::NOTE_LEN_MAX;
 use super::command::Change;
 use super::records::QuotaRecord;
 use super::state::ControlState;
@@ -306,19 +306,6 @@ impl ControlState {
             set,
             Change::DeleteNamespace { name: LISTS_TEMPLATE.into(), contents: false },
         ])
-    }
-
-    /// The change that stores a removal where earlier versions read it. `None` if they have no
-    /// place for it.
-    pub fn change_for_earlier_versions(&self, removal: &Removal, now_s: u64) -> Option<Change> {
-        let name = removal.namespace.as_str();
-        if removal.topic.is_some() || !self.is_namespace(name) {
-            return None;
-        }
-        let mut list = List::parse(self.field(name, REFUSED_TOKENS)).ok()?;
-        list.add(Stored { namespace: None, ..removal.stored() }, now_s);
-        let value = Some(encode(&list.0)).filter(|value| value.len() <= FIELD_LEN_MAX)?;
-        Some(self.set_list(name, REFUSED_TOKENS, value, removal))
     }
 
     fn set_list(&self, name: &str, field: u16, value: Vec<u8>, removal: &Removal) -> Change {

@@ -69,9 +69,9 @@ pub(super) enum RpcRequest {
     Remember(Vec<(RaftId, Confirmed)>),
     /// Pre-vote: the receiver reports whether it has a leader.
     HasLeader,
-    /// Requests whether a lease is held, from a group that grants none. Since version 0.5.0.
+    /// Requests whether a lease is held, from a group that grants none.
     IsHeld(LeaseKey),
-    /// Requests the last committed index, from a leader with a quorum. Since version 0.6.0.
+    /// Requests the last committed index, from a leader with a quorum.
     CommitIndex,
     /// Requests a part of a backup, from a member with a fresh copy. Since version 0.7.0.
     Backup {

@@ -12,9 +12,9 @@ use parking_lot::Mutex;
 use tokio::time::timeout;
 use waxwing_base::types::Time;
 
-use super::calls::{Refused, Reply, RpcRequest};
+use super::calls::{Reply, RpcRequest};
 use super::group::Group;
-use super::network::{Failed, Network};
+use super::network::Network;
 use super::types::RaftId;
 
 /// How often a member with a fresh copy requests the next confirmation.
@@ -88,8 +88,6 @@ impl Group {
         let leader = report.leader.filter(|_| report.stopped.is_none())?;
         match self.shared.network.call(id, &leader, RpcRequest::CommitIndex, REPLY_MAX).await {
             Ok(Reply::CommitIndex(index)) => index,
-            // Version 0.5.0 lacks the request, so its heartbeats must suffice.
-            Err(Failed::Refused(Refused::Invalid(_))) => report.quorum.then_some(0),
             _ => None,
         }
     }

@@ -38,7 +38,7 @@ impl ControlHandle {
     async fn fresh_backup(&self, group: &Group) -> Option<Bytes> {
         let id_if_fresh = |peer: &Member| {
             let (id, other) = peer.control.and_then(|it| Some((it.id, it.group?)))?;
-            (other.id == group.id().0 && other.is_fresh == Some(true)).then_some(id)
+            (other.id == group.id().0 && other.is_fresh).then_some(id)
         };
         let members = self.shared.cluster_view.members();
         let peers = members.live_peers().filter_map(|peer| Some((id_if_fresh(peer)?, &peer.name)));

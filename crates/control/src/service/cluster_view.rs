@@ -17,7 +17,7 @@ use super::super::raft::bootstrap::{GroupInfo, LiveMember};
 use super::super::raft::group_config::{MemberHealth, ObservedMember};
 use super::super::raft::leader_tasks::Members;
 use super::super::raft::types::{RaftId, RaftMember};
-use super::formats::TOPIC_STATE_FORMAT;
+use super::formats::LOWEST_FORMAT;
 
 #[derive(Debug)]
 pub struct ClusterView {
@@ -75,12 +75,12 @@ impl ClusterView {
     ) {
         let group = group.map(|group| ControlGroup {
             lacks_copy: !has_copy,
-            is_fresh: Some(is_fresh),
+            is_fresh,
             id: group.id.0,
             written: group.written,
             continues: group.continues.map(|continues| continues.0),
         });
-        let format = Kind::State.newest().max(TOPIC_STATE_FORMAT);
+        let format = Kind::State.newest().max(LOWEST_FORMAT);
         self.membership.set_control(RaftMembership { id, durable, group, format });
     }
 

@@ -62,7 +62,7 @@ impl ControlInner {
             _ if member.me => Some(is_fresh),
             (control, own) if control.format < config.format || own.id != group.id().0 => None,
             _ if lagging.iter().any(|name| name == member.name.as_str()) => Some(false),
-            (_, own) => own.is_fresh,
+            (_, own) => Some(own.is_fresh),
         };
         let stale = live.iter().find(|member| freshness(member) == Some(false));
         let stale = stale.map(|it| format!("{} may lack changes of the Raft state", it.name));

@@ -18,13 +18,9 @@ use super::super::raft::group_config::GroupConfig;
 use super::super::raft::types::RaftId;
 use super::ControlHandle;
 
-/// Members that announce this format apply `history_events` in topic rules. Its records are those
-/// of format 2, so earlier versions still open them, and ignore the setting.
-const HISTORY_EVENTS_FORMAT: u16 = 3;
-/// The same for `state` in topic rules. The next format that changes the records is 5.
-pub(super) const TOPIC_STATE_FORMAT: u16 = 4;
-/// Every version that can link with this one reads this format.
-const LOWEST_FORMAT: u16 = TOPIC_STATE_FORMAT;
+/// Every version that can link with this one reads this format. Formats 3 and 4 have the records of
+/// format 2, so the next format that changes the records is 5.
+pub(super) const LOWEST_FORMAT: u16 = 4;
 
 /// Why the group cannot store something in a newer format.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -69,21 +65,6 @@ impl ControlHandle {
             Answer::Refused(why) => Err(why.into()),
             _ => Ok(()),
         }
-    }
-
-    /// Checks that all members apply `history_events` in topic rules.
-    pub fn check_history_events(&self) -> Result<(), FormatError> {
-        self.check_members(HISTORY_EVENTS_FORMAT)
-    }
-
-    /// Checks that all members apply `state` in topic rules.
-    pub fn check_topic_state(&self) -> Result<(), FormatError> {
-        self.check_members(TOPIC_STATE_FORMAT)
-    }
-
-    fn check_members(&self, format: u16) -> Result<(), FormatError> {
-        let old = self.members_below(format);
-        if old.is_empty() { Ok(()) } else { Err(FormatError::OldMembers(old)) }
     }
 
     /// Members that do not read this format.

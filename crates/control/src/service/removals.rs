@@ -26,22 +26,17 @@ pub enum RemovalError {
 }
 
 impl ControlHandle {
-    /// Stores a removal. With `for_earlier_versions`, also stores it where those read it, if they
-    /// can. See `changes_for` for `is_own`.
+    /// Stores a removal. See `changes_for` for `is_own`.
     pub async fn store_removal(
         &self,
         by: &str,
         removal: &Removal,
         is_own: &(dyn Fn(&str) -> bool + Sync),
-        for_earlier_versions: bool,
     ) -> Result<(), RemovalError> {
         self.use_fields().await?;
         for _ in 0..TRIES_MAX {
             let now_s = self.shared.clock.unix_ms() / 1_000;
-            let mut changes = self.read(|state| state.changes_for(removal, is_own, now_s))?;
-            if for_earlier_versions {
-                changes.extend(self.read(|it| it.change_for_earlier_versions(removal, now_s)));
-            }
+            let changes = self.read(|state| state.changes_for(removal, is_own, now_s))?;
             let command = |change| Command { by: by.into(), change };
             let commands = changes.into_iter().map(command).collect();
             let answers = self.submit(commands).await.map_err(FormatError::from)?;

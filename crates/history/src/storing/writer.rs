@@ -53,7 +53,7 @@ struct Writer<'a> {
 /// The generation in the header of a copy. `None` for a copy that this node does not store.
 ///
 /// The copy of a running start has confirmed messages before the store has them. So it is stored as
-/// an outdated copy, so version 0.6.0 also treats it as incomplete. A database has the log itself.
+/// an outdated copy. A database has the log itself.
 fn stored_generation(copy: &HeldCopy, is_shared: bool) -> Option<u64> {
     if copy.is_closed {
         return Some(copy.generation);

@@ -5,8 +5,7 @@ use std::time::Duration;
 use waxwing_base::types::Time;
 use waxwing_presence::{Owner, Track};
 
-use super::nodes::{TestCluster, hasher, owner, topic};
-use crate::codec::{self, Frame};
+use super::nodes::{TestCluster, owner, topic};
 
 const PRESENCES: usize = 3_000;
 
@@ -34,10 +33,9 @@ fn a_knows_adoptions(cluster: &TestCluster, moved: Time) -> bool {
     a.adoptions_known_until(moved, a.now()) >= moved
 }
 
-/// Passes frames in both directions, without work in the shards. `change` can replace a's frames.
-fn exchange(cluster: &TestCluster, change: impl Fn(Frame) -> Frame) {
+/// Passes frames in both directions, without work in the shards.
+fn exchange(cluster: &TestCluster) {
     for frame in cluster.take_due("a", "b") {
-        let frame = codec::encode(change(codec::decode(frame, &hasher()).unwrap()));
         cluster.give("a", "b", frame).unwrap();
     }
     for frame in cluster.take_due("b", "a") {
@@ -51,7 +49,7 @@ async fn peer_answers_mark_after_its_last_adoption() {
     let mut ticks = 0;
     while !a_knows_adoptions(&cluster, moved) {
         assert!(ticks < 20, "b does not answer");
-        exchange(&cluster, |frame| frame);
+        exchange(&cluster);
         cluster.nodes["b"].replicator.tick_shards().await;
         ticks += 1;
     }
@@ -65,20 +63,4 @@ async fn peer_without_link_delays_no_linger() {
     assert!(!a_knows_adoptions(&cluster, moved));
     cluster.cut("a", "b");
     assert!(a_knows_adoptions(&cluster, moved));
-}
-
-#[tokio::test(start_paused = true)]
-async fn old_peer_is_adopting_while_adoptions_arrive() {
-    let (cluster, moved) = adopting().await;
-    let as_old = |frame| match frame {
-        Frame::Mark { ticket, .. } => Frame::Mark { ticket, after_adoptions: false },
-        other => other,
-    };
-    cluster.settle(|_, _| false);
-    for (quiet_ms, is_known) in [(700, false), (100, true)] {
-        tokio::time::advance(Duration::from_millis(quiet_ms)).await;
-        assert!(!a_knows_adoptions(&cluster, moved));
-        exchange(&cluster, as_old);
-        assert_eq!(a_knows_adoptions(&cluster, moved), is_known, "{quiet_ms}");
-    }
 }

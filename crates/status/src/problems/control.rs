@@ -38,7 +38,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     };
     let is_fresh = |member: &Member| {
         let other = member.control.and_then(|control| control.group);
-        other.is_some_and(|it| it.id == group.group.0 && it.is_fresh == Some(true))
+        other.is_some_and(|it| it.id == group.group.0 && it.is_fresh)
     };
     let others_have_leader = inputs.members.live_peers().any(is_fresh);
     let own_hint =
@@ -112,7 +112,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
 /// Whether some peers are in a group, and a leader confirms none of their copies.
 fn has_lost_quorum(inputs: &StatusInputs) -> bool {
     let groups = || inputs.members.live_peers().filter_map(|peer| peer.control?.group);
-    groups().next().is_some() && groups().all(|group| group.is_fresh == Some(false))
+    groups().next().is_some() && groups().all(|group| !group.is_fresh)
 }
 
 /// Why this node has no group, and what to do. `None` if that is normal.

@@ -263,8 +263,7 @@ fn unconfirmed_copy_is_reported_beside_a_leader() {
         let own = inputs.control.group.as_mut().unwrap();
         (own.quorum, own.is_fresh, own.unconfirmed_for) =
             (quorum, false, Duration::from_secs(seconds));
-        let group =
-            ControlGroup { id: own.group.0, is_fresh: Some(is_fresh), ..Default::default() };
+        let group = ControlGroup { id: own.group.0, is_fresh, ..Default::default() };
         member_mut(&mut inputs, "b").control =
             Some(RaftMembership { id: 2, durable: true, group: Some(group), format: 2 });
         assert_eq!(codes(&inputs), wanted);

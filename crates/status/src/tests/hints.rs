@@ -298,7 +298,7 @@ fn node_with_keys_is_not_anonymous() {
 
 #[test]
 fn node_waits_only_for_existing_leader() {
-    for (is_fresh, expected) in [(Some(true), "wait"), (None, "wait"), (Some(false), "majority")] {
+    for (is_fresh, expected) in [(true, "wait"), (false, "majority")] {
         let found = found(|inputs| {
             let group = Some(ControlGroup { is_fresh, ..ControlGroup::default() });
             let peer = Arc::make_mut(&mut inputs.members).by_name.get_mut(&name("c")).unwrap();

@@ -52,7 +52,7 @@ fn translate(
     quote: impl Fn(&str, &Value) -> (String, Option<String>),
 ) -> Result<(String, Vec<String>), String> {
     let (mut file, mut warnings) = (String::new(), Vec::new());
-    let mut lines = text.trim_start_matches('\u{feff}').lines().zip(1_usize..);
+    let mut lines = text.lines().zip(1_usize..);
     while let Some((line, number)) = lines.next() {
         let line = line.trim_start();
         if line.is_empty() || line.starts_with('#') {
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn platforms_receive_lines_that_all_read_alike() {
         for (text, expected, is_named) in [
-            ("\u{feff}export A=1 # live\r\n", "A=1", false),
+            ("export A=1 # live\r\n", "A=1", false),
             ("A='a #b'", "A=\"a #b\"", false),
             (r#"A={"key":"a\nb"}"#, r#"A='{"key":"a\nb"}'"#, false),
             ("A=it's", "A=\"it's\"", false),
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn lines_keep_their_meaning_or_are_named() {
         for (text, expected, is_named) in [
-            ("\u{feff}# c\\\r\n A = 1\r\nB=\r\n", "A=1\nB=", false),
+            ("# c\\\r\n A = 1\r\nB=\r\n", "A=1\nB=", false),
             ("A=a#b c", "A='a#b c'", false),
             ("A='a \n # b\\n'\nB=1", "A='a \n # b\\n'\nB=1", false),
             (r#"A="it's \"a\\""#, r#"A="it's \"a\\""#, false),

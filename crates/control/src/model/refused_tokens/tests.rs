@@ -122,19 +122,11 @@ fn lists_have_room_for_the_documented_number() {
 }
 
 #[test]
-fn earlier_versions_get_no_removal_from_one_topic() {
+fn removals_in_the_field_of_a_namespace_apply() {
     let mut state = state_with(&["acme"]);
     let stored = br#"[{"device":"d1"},{"user":"ann","before_s":11,"until_s":500,"why":"spam"}]"#;
     apply(&mut state, set("acme", REFUSED_TOKENS, stored.into()));
     assert_eq!(state.removed("acme", "ann", Some(10), 20), Removed::Everywhere);
-    for removal in [removal("acme", "bob", Some("a")), removal("shop", "bob", None)] {
-        assert_eq!(state.change_for_earlier_versions(&removal, 9), None);
-    }
-    let change = state.change_for_earlier_versions(&removal("acme", "bob", None), 9);
-    apply(&mut state, vec![change.unwrap()]);
-    let expected =
-        [&stored[..stored.len() - 1], br#",{"user":"bob","before_s":10,"until_s":100}]"#].concat();
-    assert_eq!(state.field("acme", REFUSED_TOKENS), Some(&*expected));
     apply(&mut state, vec![Change::DeleteNamespace { name: "acme".into(), contents: false }]);
     assert!(!state.has_removals());
 }

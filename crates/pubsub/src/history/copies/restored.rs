@@ -65,10 +65,8 @@ impl Copies {
     }
 
     /// Another node has the log of this start. `None` if it has named no generation.
-    pub fn set_found(&mut self, start: Start, generation: Option<u64>) {
-        self.starts.entry(start).and_modify(|known| {
-            known.is_missing &= generation.is_some_and(|it| it < known.heard);
-        });
+    pub fn set_found(&mut self, start: Start, generation: u64) {
+        self.starts.entry(start).and_modify(|known| known.is_missing &= generation < known.heard);
     }
 
     /// The node of a start, also of another instance.

@@ -415,7 +415,7 @@ fn new_holder_knows_how_old_a_start_is() {
 
 #[test]
 fn outdated_restore_leaves_start_missing() {
-    for (generation, is_missing) in [(Some(1), true), (Some(2), false), (None, false)] {
+    for (generation, is_missing) in [(1, true), (2, false)] {
         let (mut copies, noticed) = (Copies::default(), End { number: 7, at: Time::ZERO });
         copies.set_missing(start(), &origin().name, 2, Time::ZERO, noticed);
         copies.set_found(start(), generation);
