@@ -68,7 +68,7 @@ enum Arguments {
         #[arg(long)]
         log: bool,
     },
-    /// Run each short order of troubles as a scenario, and fail on a blocking finding.
+    /// Run each short order of troubles as a scenario, and fail as a sweep does.
     Orders {
         /// Limit for the steps of an order.
         #[arg(default_value_t = 4)]
@@ -89,6 +89,9 @@ enum Arguments {
         /// Write the report to this file as JSON.
         #[arg(long)]
         json: Option<std::path::PathBuf>,
+        /// Inject the bug with this name.
+        #[arg(long, value_parser = parse_bug)]
+        bug: Option<InjectedBug>,
     },
     /// Inject a bug into one simulation after another, until one detects it.
     Find {
@@ -204,22 +207,24 @@ fn main() -> ExitCode {
             let is_kept = is_kept.inspect_err(|error| eprintln!("simulation: {error:#}"));
             ExitCode::from(u8::from(!is_kept.unwrap_or_default()))
         }
-        Arguments::Sweep { from, count, jobs, json } => match sweep::run(from, count, jobs) {
-            Ok(report) => {
-                println!("{report}");
-                if let Some(file) = json
-                    && let Err(error) = report.write(&file)
-                {
-                    eprintln!("write {}: {error}", file.display());
-                    return ExitCode::FAILURE;
+        Arguments::Sweep { from, count, jobs, json, bug } => {
+            match sweep::run(from, count, jobs, bug) {
+                Ok(report) => {
+                    println!("{report}");
+                    if let Some(file) = json
+                        && let Err(error) = report.write(&file)
+                    {
+                        eprintln!("write {}: {error}", file.display());
+                        return ExitCode::FAILURE;
+                    }
+                    ExitCode::from(u8::from(!report.is_good()))
                 }
-                ExitCode::from(u8::from(!report.is_good()))
+                Err(error) => {
+                    eprintln!("simulation: {error:#}");
+                    ExitCode::FAILURE
+                }
             }
-            Err(error) => {
-                eprintln!("simulation: {error:#}");
-                ExitCode::FAILURE
-            }
-        },
+        }
         Arguments::Links { nodes, writes, frames, bytes } => {
             waxwing_base::injected_bugs::simulate();
             determinism::seed(0);

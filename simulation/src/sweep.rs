@@ -28,6 +28,8 @@ const OTHER_KINDS: &[(u64, u64)] = &[
     (groups::FIRST_SEED, 20),
     (operator::FIRST_SEED, 10),
 ];
+/// One in this many simulations with history has a counted finding.
+const RUNS_PER_COUNTED: u64 = 1_000;
 /// Limit of lines shown for each failed seed.
 const SHOWN: usize = 5;
 
@@ -35,6 +37,8 @@ const SHOWN: usize = 5;
 pub(crate) struct Report {
     #[serde(rename = "worlds")]
     simulations: u64,
+    #[serde(skip)]
+    with_history: u64,
     simulated_s: u64,
     published: u64,
     delivered: u64,
@@ -53,7 +57,18 @@ pub(crate) struct Report {
     counted: BTreeMap<u64, Vec<String>>,
 }
 
-pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> {
+/// The limit for runs with a counted finding. Chance exceeds it in about one of 500 sweeps.
+pub(crate) fn counted_max(runs: u64) -> usize {
+    let expected = runs as f64 / RUNS_PER_COUNTED as f64;
+    (expected + 3.0 * expected.sqrt()) as usize + 1
+}
+
+pub(crate) fn run(
+    from: u64,
+    count: u64,
+    jobs: usize,
+    bug: Option<InjectedBug>,
+) -> anyhow::Result<Report> {
     let mut report = Report::default();
     let others = OTHER_KINDS
         .iter()
@@ -61,7 +76,12 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
     let is_general = from < history::FIRST_SEED;
     let seeds: Vec<u64> = (from..from + count).chain(others.filter(|_| is_general)).collect();
     report.needs_rare = is_general && seeds.len() >= MIN_SIMULATIONS_FOR_RARE;
-    let arguments = |seed: &u64| ["run".to_owned(), seed.to_string()];
+    let has_history = |seed: &&u64| (history::FIRST_SEED..progress::FIRST_SEED).contains(*seed);
+    report.with_history = seeds.iter().filter(has_history).count() as u64;
+    let arguments = |seed: &u64| {
+        let bug = bug.map(|bug| format!("--bug={}", bug.name()));
+        ["run".to_owned(), seed.to_string()].into_iter().chain(bug).collect()
+    };
     run_each(&seeds, jobs, arguments, |seed, output| {
         report.add(*seed, &output);
         // The report of a long sweep comes many minutes later.
@@ -76,7 +96,7 @@ pub(crate) fn run(from: u64, count: u64, jobs: usize) -> anyhow::Result<Report> 
 pub(crate) fn run_each<Case: Sync>(
     cases: &[Case],
     jobs: usize,
-    arguments: impl Fn(&Case) -> [String; 2] + Sync,
+    arguments: impl Fn(&Case) -> Vec<String> + Sync,
     mut on_output: impl FnMut(&Case, Output),
 ) -> anyhow::Result<()> {
     let program = std::env::current_exe().context("find this program")?;
@@ -162,7 +182,9 @@ impl Report {
     }
 
     pub(crate) fn is_good(&self) -> bool {
-        self.broken.is_empty() && self.missing_situations().is_empty()
+        self.broken.is_empty()
+            && self.counted.len() <= counted_max(self.with_history)
+            && self.missing_situations().is_empty()
     }
 
     pub(crate) fn write(&self, file: &Path) -> anyhow::Result<()> {
@@ -201,7 +223,9 @@ impl fmt::Display for Report {
                 writeln!(f, "    and {} more", violations.len() - SHOWN)?;
             }
         }
-        let verdict = if self.is_good() { "no guarantee was broken" } else { "FAILED" };
+        let (counted, max) = (self.counted.len(), counted_max(self.with_history));
+        writeln!(f, "{counted} simulations have counted findings, and the limit is {max}")?;
+        let verdict = if self.is_good() { "passed" } else { "FAILED" };
         write!(f, "{verdict}")
     }
 }

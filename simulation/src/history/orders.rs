@@ -4,7 +4,7 @@
 //! is the next one, so the nodes are alike apart from a rotation. An order therefore names `n0`
 //! first.
 
-use crate::sweep::run_each;
+use crate::sweep::{counted_max, run_each};
 
 const NODES: usize = 3;
 
@@ -81,12 +81,12 @@ fn scenario(order: &str) -> String {
     format!("{nodes}{order}, meet").replace(", ", "\nprobe\n").replace(" + ", "\n")
 }
 
-/// Prints the orders with findings. Returns whether none is blocking.
+/// Prints the orders with findings. Returns whether none is blocking, and few are counted.
 #[expect(clippy::print_stdout, reason = "output of the program")]
 pub(crate) fn run(depth: usize, jobs: usize) -> anyhow::Result<bool> {
     let all: Vec<String> = KNOWN.map(str::to_owned).into_iter().chain(orders(depth)).collect();
     let (mut broken, mut counted) = (0, 0);
-    let arguments = |order: &String| ["scenario".to_owned(), scenario(order)];
+    let arguments = |order: &String| vec!["scenario".to_owned(), scenario(order)];
     run_each(&all, jobs, arguments, |order, output| {
         let (class, count, findings) = match output.status.success() {
             true if output.stdout.is_empty() => return,
@@ -98,6 +98,7 @@ pub(crate) fn run(depth: usize, jobs: usize) -> anyhow::Result<bool> {
         println!("{class}: {order}\n    {}", findings.lines().next().unwrap_or_default());
         println!("    repeat it: cargo xtask sim scenario --log $'{}'", steps.escape_default());
     })?;
-    println!("{} orders: {broken} broken, {counted} counted", all.len());
-    Ok(broken == 0)
+    let max = counted_max(all.len() as u64);
+    println!("{} orders: {broken} broken, {counted} counted of at most {max}", all.len());
+    Ok(broken == 0 && counted <= max)
 }

@@ -1,9 +1,9 @@
-//! Repeats the seeds of earlier bugs, and searches for each injected bug. These simulations take
-//! minutes, so `cargo xtask test` leaves them to `.ci/run --full`.
+//! Runs slow seeds and those of earlier bugs, and searches for each injected bug. These simulations
+//! take minutes, so `cargo xtask test` leaves them to `.ci/run --full`.
 
 use std::process::Command;
 
-use super::{PROGRAM, are_seeds_exact, expect_no_violation};
+use super::{PROGRAM, are_seeds_exact, expect_no_violation, expect_repeatable};
 
 #[test]
 fn regression_seeds_break_no_guarantee() {
@@ -12,6 +12,53 @@ fn regression_seeds_break_no_guarantee() {
         let seed = line.split_whitespace().next().and_then(|seed| seed.parse().ok());
         expect_no_violation(seed.expect("a line starts with a seed"), &[]);
     }
+}
+
+#[test]
+fn same_seed_repeats_simulation_with_history() {
+    expect_repeatable(1_000_002);
+}
+
+/// The clocks of this simulation differ, and its values are older than positions last.
+#[test]
+fn new_subscribers_receive_the_latest_value() {
+    expect_no_violation(1_000_000, &[]);
+}
+
+/// A cut pair, and a lost zone between regions. A sweep of 110 seeds has all other faults.
+#[test]
+fn majority_progresses_on_half_broken_networks() {
+    for seed in [3_000_005, 3_000_008] {
+        expect_no_violation(seed, &[]);
+    }
+}
+
+#[test]
+fn group_handles_each_message_once() {
+    let verdict = expect_repeatable(6_000_000);
+    assert!(verdict["delivered"].as_u64() > Some(100), "too few messages: {verdict}");
+}
+
+/// A power cut without seeds, new names for all nodes, and wiped disks.
+#[test]
+fn operator_keeps_changes_and_quorum() {
+    for seed in [7_000_006, 7_000_014, 7_000_017, 7_200_001, 7_200_004, 7_200_008] {
+        expect_no_violation(seed, &[]);
+    }
+}
+
+/// Topics with the same hash share their interest. This seed finds the bug `interest-by-topic`.
+#[test]
+fn topics_with_equal_hashes_lose_nothing() {
+    expect_no_violation(3, &["--bug", "equal-hashes"]);
+}
+
+#[test]
+fn sweep_fails_on_injected_repeats() {
+    let sweep = ["sweep", "1000008", "12", "--bug=reads-keep-repeats"];
+    let output = Command::new(&*PROGRAM).args(sweep).output().expect("the simulation runs");
+    let report = String::from_utf8_lossy(&output.stdout);
+    assert!(report.ends_with("FAILED\n") && !report.contains("BROKEN"), "{report}");
 }
 
 /// Number of seeds that a search tries. A change of the code changes the run of each seed.

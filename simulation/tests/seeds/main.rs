@@ -63,27 +63,8 @@ fn same_seed_repeats_simulation() {
 }
 
 #[test]
-fn same_seed_repeats_simulation_with_history() {
-    expect_repeatable(1_000_002);
-}
-
-/// The clocks of this simulation differ, and its values are older than positions last.
-#[test]
-fn new_subscribers_receive_the_latest_value() {
-    expect_no_violation(1_000_000, &[]);
-}
-
-#[test]
 fn nodes_without_quorum_keep_topics_closed() {
     for seed in [9_000_001, 9_000_003] {
-        expect_no_violation(seed, &[]);
-    }
-}
-
-/// A cut pair, and a lost zone between regions. A sweep of 110 seeds has all other faults.
-#[test]
-fn majority_progresses_on_half_broken_networks() {
-    for seed in [3_000_005, 3_000_008] {
         expect_no_violation(seed, &[]);
     }
 }
@@ -96,24 +77,4 @@ fn each_tab_keeps_one_session() {
 #[test]
 fn restarts_of_one_node_lose_nothing() {
     expect_repeatable(1_000_004);
-}
-
-#[test]
-fn group_handles_each_message_once() {
-    let verdict = expect_repeatable(6_000_000);
-    assert!(verdict["delivered"].as_u64() > Some(100), "too few messages: {verdict}");
-}
-
-/// A power cut without seeds, new names for all nodes, and wiped disks.
-#[test]
-fn operator_keeps_changes_and_quorum() {
-    for seed in [7_000_006, 7_000_014, 7_000_017, 7_200_001, 7_200_004, 7_200_008] {
-        expect_no_violation(seed, &[]);
-    }
-}
-
-/// Topics with the same hash share their interest. This seed finds the bug `interest-by-topic`.
-#[test]
-fn topics_with_equal_hashes_lose_nothing() {
-    expect_no_violation(3, &["--bug", "equal-hashes"]);
 }
