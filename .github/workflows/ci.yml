@@ -25,6 +25,14 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 26
+      # The builds and the tools are in the gate's own checkout.
+      - uses: actions/cache@v5
+        with:
+          path: |
+            ~/.cargo/registry
+            ~/.cache/waxwing-ci/checkout/target
+          key: gate-${{ hashFiles('Cargo.lock', 'xtask/src/ci/steps.rs') }}
+          restore-keys: gate-
       - run: .ci/run
 
   nightly:

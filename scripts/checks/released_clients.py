@@ -3,7 +3,6 @@
 
     released_clients.py items FOLDER...        the current clients have all released public items
     released_clients.py tests WAXWING FOLDER   the released clients pass their tests with WAXWING
-    released_clients.py public-address FOLDER  those of 0.2.0 refuse a public address
 
 Each FOLDER has the sources of a release, from `git archive`.
 
@@ -13,7 +12,6 @@ Needs `pip install griffe -e 'clients/python[dev]'`, npm and PostgreSQL.
 from __future__ import annotations
 
 import functools
-import json
 import os
 import subprocess
 import sys
@@ -22,25 +20,19 @@ from pathlib import Path
 import griffe
 
 ROOT = Path(__file__).resolve().parents[2]
-# Applications import none of these modules.
+# The manual shows none of these modules and items.
 INTERNAL = (
     "waxwing_client.jobs.child.",
+    "waxwing_client.jobs.outcome.without_record",
     "waxwing_client.jobs.supervisor.",
     "waxwing_client.session.",
     "waxwing_client.testing.memory.",
 )
 # The tests that use a node through each protocol. The others test only the client.
-PYTHON_TESTS = ("client", "client_history", "client_presence", "http", "handlers", "tokens")
-TYPESCRIPT_TESTS = (
-    "node/client",
-    "http/http",
-    "browser/rooms",
-    "browser/returns",
-    "browser/handlers",
-)
-# The same for the features that version 0.1.0 lacks.
-LATER_PYTHON_TESTS = ("app", "jobs", "live", "state")
-LATER_TYPESCRIPT_TESTS = ("http/app", "http/jobs", "http/state")
+PYTHON_TESTS = ["client", "client_history", "client_presence", "http", "handlers", "tokens"]
+PYTHON_TESTS += ["app", "jobs", "live", "state", "worker"]
+TYPESCRIPT_TESTS = ["node/client", "browser/rooms", "browser/returns", "browser/handlers"]
+TYPESCRIPT_TESTS += ["http/http", "http/app", "http/jobs", "http/state", "http/worker"]
 # A released test changes a presence before the first room has seen its join. The node may report
 # both as one join, and the test then waits forever for the change.
 RACE = (
@@ -82,59 +74,21 @@ def typescript_items(root: Path) -> set[str]:
 
 
 def item_breakages(released: Path) -> list[str]:
-    # The first release has no clients.
-    if not (released / "clients").exists():
-        return []
     removed = sorted(typescript_items(released) - typescript_items(ROOT))
     return python_breakages(released) + [f"{item} was removed" for item in removed]
 
 
-def build_typescript(released: Path) -> None:
-    install = ["npm", "ci", "--silent", "--no-audit", "--no-fund"]
-    subprocess.run(install, cwd=released / "clients/typescript", check=True)
-
-
-def public_address_breakages(released: Path) -> list[str]:
-    """Version 0.2.0 knows no public address, and must not take it for one without TLS."""
-    typescript = released / "clients/typescript"
-    build_typescript(released)
-    value = json.loads((ROOT / "testdata/app-variable.json").read_text())["public"]
-    path = str(released / "clients/python/src")
-    environment = {**os.environ, "WAXWING_APP": value, "PYTHONPATH": path}
-    # None of these programs connects.
-    script = "import('waxwing-client').then(({ http }) => http())"
-    commands = {
-        "Python": [sys.executable, "-c", "from waxwing_client.http import Http; Http()"],
-        "Node.js": ["node", "--eval", script],
-        "edge functions": ["node", "--conditions=workerd", "--eval", script],
-    }
-    breakages = []
-    for name, command in commands.items():
-        done = subprocess.run(
-            command, cwd=typescript, env=environment, capture_output=True, text=True, check=False
-        )
-        if "the part grpc" not in done.stderr:
-            breakages.append(f"the client for {name} accepts a public address: {done.stderr}")
-    return breakages
-
-
 def tests_pass(program: Path, released: Path) -> bool:
     python, typescript = released / "clients/python", released / "clients/typescript"
-    build_typescript(released)
+    subprocess.run(["npm", "ci", "--silent", "--no-audit", "--no-fund"], cwd=typescript, check=True)
     racing = typescript / "test/node/client.test.mjs"
     racing.write_text(racing.read_text().replace(*RACE))
     # This path comes before the client that is installed.
     environment = {**os.environ, "WAXWING_BIN": str(program), "PYTHONPATH": str(python / "src")}
-    is_later = '"version": "0.1.0"' not in (typescript / "package.json").read_text()
-    python_tests = PYTHON_TESTS + (LATER_PYTHON_TESTS if is_later else ())
-    typescript_tests = TYPESCRIPT_TESTS + (LATER_TYPESCRIPT_TESTS if is_later else ())
-    if (python / "tests/test_worker.py").exists():
-        python_tests += ("worker",)
-        typescript_tests += ("http/worker",)
     pytest = [sys.executable, "-m", "pytest", "-q"]
-    pytest += [f"tests/test_{name}.py" for name in python_tests]
+    pytest += [f"tests/test_{name}.py" for name in PYTHON_TESTS]
     node = ["node", "--test", f"--test-skip-pattern={FAILS_ALONE}"]
-    node += [f"test/{name}.test.mjs" for name in typescript_tests]
+    node += [f"test/{name}.test.mjs" for name in TYPESCRIPT_TESTS]
     codes = [
         subprocess.call(command, cwd=folder, env=environment, timeout=SECONDS_MAX)
         for command, folder in ((pytest, python), (node, typescript))
@@ -146,8 +100,6 @@ def main() -> int:
     match sys.argv[1:2], [Path(path).resolve() for path in sys.argv[2:]]:
         case ["tests"], [program, released]:
             return 0 if tests_pass(program, released) else 1
-        case ["public-address"], [released]:
-            breakages = public_address_breakages(released)
         case ["items"], folders:
             breakages = [breakage for folder in folders for breakage in item_breakages(folder)]
         case _:

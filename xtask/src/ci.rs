@@ -4,6 +4,7 @@
 
 pub(crate) mod cache;
 pub(crate) mod checkout;
+mod newest;
 pub(crate) mod plan;
 mod released;
 pub(crate) mod report;

@@ -85,7 +85,6 @@ Usage: cargo xtask bench NAME [OPTION ...]
   cost        cost of a message, compared with an earlier program
   instructions  instruction counts of six kinds of single requests
   tls         cost of TLS
-  raft        times in which the Raft group accepts no changes
 
   --dev             use the build of the tests, to try a measurement
   WAXWING_BIN=PATH  use this node

@@ -159,16 +159,15 @@ async def test_refusal_of_a_proxy_ends_a_read(
                 if head[3] == 1:  # HEADERS
                     writer.write(b"\0\0\5\1\5" + head[5:] + b"\x08\3" + status)
 
-    async with (
-        await asyncio.start_server(refuse, "127.0.0.1", 0) as proxy,
-        connect(cluster.grpc[0], timeout=600) as client,
-    ):
+    # `async with` would wait until gRPC has dropped its connection.
+    with closing(await asyncio.start_server(refuse, "127.0.0.1", 0)) as proxy:
         address = f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
-        monkeypatch.setattr(client._calls, "_addresses", lambda: [address])
-        for call in (client.who, client.remove):
-            with pytest.raises(NoNodeError, match=f"a proxy at .*{status.decode()}") as raised:
-                await within(10, call("ann"))
-            assert raised.value.code == code
+        async with connect(cluster.grpc[0], timeout=600) as client:
+            monkeypatch.setattr(client._calls, "_addresses", lambda: [address])
+            for call in (client.who, client.remove):
+                with pytest.raises(NoNodeError, match=f"a proxy at .*{status.decode()}") as raised:
+                    await within(10, call("ann"))
+                assert raised.value.code == code
 
 
 @pytest.mark.parametrize(("nodes", "ca"), [("NODES", "CA"), ("NODE", "TLS_CA")])

@@ -5,21 +5,27 @@ from __future__ import annotations
 import asyncio
 import json
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+import django
 import pytest
 from asgiref.sync import sync_to_async
 from conftest import app_node, waxwing
 from django.db import connection
 from django.utils import timezone, translation
-from django_tasks import signals, task
-from django_tasks.exceptions import TaskResultDoesNotExist
 from test_jobs import MANAGE, call, send
 from test_jobs import postgres as postgres
 from test_recipes import run
 
 from waxwing_client.django import client, current_job, job, use
 from waxwing_client.testing import Fake
+
+if TYPE_CHECKING or django.VERSION < (6,):
+    from django_tasks import signals, task
+    from django_tasks.exceptions import TaskResultDoesNotExist
+else:
+    from django.tasks import signals, task
+    from django.tasks.exceptions import TaskResultDoesNotExist
 
 loops: set[asyncio.AbstractEventLoop] = set()
 

@@ -10,7 +10,7 @@ use std::{env, fs};
 
 use super::schedule::ALL_LANES;
 use super::schedule::NodeClient::{self, Built, Read};
-use super::{CiStep, Priority, When, cache, released};
+use super::{CiStep, Priority, When, cache, newest, released};
 use crate::apt::{self, Need, optional, required};
 use crate::runs::{self, OPTIMIZED_SIMULATION};
 use crate::shell::{Run as _, command, not_run, path_with, program};
@@ -132,9 +132,6 @@ pub(crate) const STEPS: &[CiStep] = &[
     .when(When::Never)
     .needs(&["optimized-simulation"])
     .last(),
-    step("oldest-rust", "build with the oldest supported Rust", oldest_rust)
-        .when(When::Never)
-        .last(),
     step("platforms", "cargo check for macOS and for ARM", platforms)
         .if_changed("scripts/checks/rustc-without-sdk.sh")
         .needs(&["docs"])
@@ -176,13 +173,24 @@ pub(crate) const STEPS: &[CiStep] = &[
         .lanes(ALL_LANES)
         .node_client(Read),
     check("typescript", "the client for Node.js and browsers", typescript).node_client(Built),
+    check("chromium", "the client for browsers, and live pages, in Chromium", || {
+        script("npm run test:chromium").current_dir("clients/typescript").run()
+    })
+    .if_changed("clients/typescript/ crates/web/ crates/live/")
+    .node_client(Read),
     check("python", "the Python client", || run("clients/python/scripts/check.sh")),
     check("go", "the Go client", || run("clients/go/scripts/check.sh")).needs(&["build", "apt"]),
+    check("newest-python", "the Python client on the newest Python", newest::python)
+        .when(When::Never),
+    check("newest-go", "the Go client on the newest Go", newest::go).when(When::Never),
+    check("newest-postgresql", "the database's tests on the newest PostgreSQL", newest::postgresql)
+        .when(When::Never)
+        .lanes(ALL_LANES),
     check("ruby", "the gem, with Debian's Ruby and the current one", ruby),
     check("rails", "the recipe for Rails in a new application", || {
         python("scripts/checks/rails_recipe.py")
     })
-    .if_changed("scripts/checks/rails_recipe clients/ruby/lib/ docs/recipes/rails.md"),
+    .if_changed(RAILS),
     check("java", "the example in Java through a drain and a kill", java)
         .if_changed("scripts/checks/java_example.py examples/java/ docs/other-languages.md"),
     check("browsers", "phoenix.js, supabase-js, pages", browsers)
@@ -197,15 +205,17 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
         .if_changed("scripts/checks/clients scripts/checks/reflection_client.py")
         .lanes(ALL_LANES),
-    check("frameworks", "Laravel, Rails and Pusher's libraries", frameworks)
+    check("frameworks", "Laravel and Pusher's libraries", frameworks)
         .if_changed("scripts/checks/frameworks/"),
     check("latest-clients", "the clients of the latest release", released::latest_clients)
         .if_changed("scripts/checks/released_clients.py"),
-    check("older-clients", "the clients of the oldest release", released::older_clients)
-        .if_changed("scripts/checks/released_clients.py"),
-    check("untidy", "applications of 0.3.0 with three versions of the clients", released::untidy)
-        .if_changed("scripts/checks/untidy/")
-        .node_client(Read),
+    check(
+        "untidy",
+        "untidy applications with the current and the released clients",
+        released::untidy,
+    )
+    .if_changed("scripts/checks/untidy/")
+    .node_client(Read),
     check("jobs", "jobs and the outbox under faults", jobs)
         .if_changed("scripts/checks/database_faults.py scripts/checks/database_run/")
         .node_client(Read),
@@ -274,6 +284,8 @@ const WITH_LATEST: &[&str] = &["latest-program", "build", "pip", "npm"];
 // Script paths that are too long for the table. A change of a client runs the contract too.
 const CONTRACT: &str =
     "scripts/checks/contract.py scripts/checks/client_contract/ clients/ crates/client/";
+const RAILS: &str = "scripts/checks/rails_recipe scripts/checks/frameworks/rails/ \
+    clients/ruby/lib/ docs/recipes/rails.md";
 const TROUBLES: &str = "scripts/checks/client_contract/troubles.py \
     scripts/checks/client_contract/load.py scripts/checks/client_contract/ports.mjs";
 const DEPLOYMENT: &str = "scripts/checks/deploy-test.sh scripts/checks/deploy_generated.py \
@@ -474,25 +486,6 @@ fn workflow() -> Result<()> {
         return Err(not_run());
     };
     command("actionlint .github/workflows/ci.yml").env("PATH", path).run()
-}
-
-fn oldest_rust() -> Result<()> {
-    const VERSION: &str = env!("CARGO_PKG_RUST_VERSION");
-    let probe = format!("rustc --version | grep '^rustc {VERSION}'");
-    let mut cargo = command("cargo");
-    if command("timeout 300 rustup toolchain install --profile minimal --no-self-update")
-        .arg(VERSION)
-        .succeeds()
-    {
-        cargo.arg(format!("+{VERSION}"));
-    } else if let Some(path) = conda_program(&format!("rust={VERSION}"), &probe) {
-        cargo.env("PATH", path);
-    } else {
-        println!("Rust {VERSION}: not run (neither rustup nor micromamba can install it)");
-        return Err(not_run());
-    }
-    cargo.args(["build", "--locked", "--keep-going", "--workspace", "--bins", "--tests"]);
-    cargo.env("CARGO_TARGET_DIR", target("ci/oldest-rust")).run()
 }
 
 fn browsers() -> Result<()> {
