@@ -274,7 +274,7 @@ async fn jobs_that_cannot_start_leave_node_idle() {
         app.sql.until("SELECT count(*) > 0 FROM waxwing.recent_takes", "t").await;
         until_idle(&app, "waxwing._work|_next_batch|crons|_request_role").await;
         eventually("the status names the queue without a handler", async || {
-            let status = app.http(Key::Backend, "GET /status", Value::Null).await.1.to_string();
+            let status = app.http(Key::Admin, "GET /status", Value::Null).await.1.to_string();
             if status.contains("the queue has no handler") { Ok(()) } else { Err(status) }
         })
         .await;

@@ -107,7 +107,7 @@ async fn page_moves_between_instances_with_its_position() {
     publish(&app.node, "plain", "last").await;
     app.node.drain(Duration::from_secs(5)).await;
     plain.expect_event("last").await;
-    app.sql.until("SELECT count(*) FROM waxwing.history WHERE key >= 'r'", "0").await;
+    app.sql.until("SELECT count(*) FROM waxwing.history WHERE key BETWEEN 'r' AND 's'", "0").await;
     for (topic, page) in [("stored:1", &mut ann), ("plain", &mut plain)] {
         publish(&new, topic, "alone").await;
         page.expect_event("alone").await;

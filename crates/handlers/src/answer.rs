@@ -105,12 +105,13 @@ pub(super) fn parse(body: &[u8], calls: &[Call], is_list: bool) -> Result<Vec<An
     calls.iter().zip(values).map(read).collect()
 }
 
-/// Whether the handler may have meant a refusal, as with `{"allowed": false}`.
+/// Whether the handler may have meant a refusal, as with `{"allowed": false}`. A topic with
+/// state can return its `state` for every call.
 fn is_unclear(answer: &RawValue) -> bool {
     let members: BTreeMap<String, &RawValue> =
         serde_json::from_str(answer.get()).unwrap_or_default();
     members.get("status").is_none_or(|status| status.get() == "null")
-        && members.keys().any(|name| !MEMBERS.contains(&name.as_str()))
+        && members.keys().any(|name| name != "state" && !MEMBERS.contains(&name.as_str()))
 }
 
 /// One JSON value for each call. A list of calls needs a list of answers with the same length, or

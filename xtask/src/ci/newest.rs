@@ -34,8 +34,12 @@ pub(super) fn go() -> Result<()> {
     with_package("go-nocgo", &format!("go version; {test}"))
 }
 
-/// The tests choose the newest PostgreSQL that they find.
+/// The tests choose the newest PostgreSQL that they find. They need the `openssl` of the system,
+/// which can create a certificate of version 1.
 pub(super) fn postgresql() -> Result<()> {
     let commands = r#"postgres --version; "$WAXWING_BIN" database installation | grep -F "$0""#;
-    with_package("postgresql", &format!("{commands}; cargo xtask test {DATABASE_TESTS}"))
+    with_package(
+        "postgresql",
+        &format!("{commands}; PATH=/usr/bin:$PATH cargo xtask test {DATABASE_TESTS}"),
+    )
 }
