@@ -17,6 +17,8 @@ use super::shard::Shards;
 /// A node sends its mark this long before a linger ends, so that the answer usually arrives in
 /// time. The answer covers all lingers that end within this time after the mark.
 pub(super) const LEAD: Duration = Duration::from_millis(300);
+/// The peer loses its answer to a mark if the link that it has dialed breaks.
+const REPEAT_AFTER: Duration = Duration::from_secs(1);
 
 /// The marks about adoptions between this node and one peer.
 #[derive(Debug, Default)]
@@ -33,7 +35,7 @@ pub(super) struct AdoptionMarks {
 struct OpenMark {
     ticket: u64,
     since: Time,
-    is_sent: bool,
+    sent: Option<Time>,
     backlog: Backlog,
 }
 
@@ -61,10 +63,11 @@ impl AdoptionMarks {
         let open = self.open.get_or_insert_with(|| OpenMark {
             ticket: new_ticket(),
             since: now,
-            is_sent: false,
+            sent: None,
             backlog: Backlog::default(),
         });
-        !open.is_sent
+        open.sent = open.sent.filter(|sent| now.since(*sent) < REPEAT_AFTER);
+        open.sent.is_none()
     }
 
     pub(super) fn on_mark(&mut self, ticket: u64) {
@@ -75,16 +78,16 @@ impl AdoptionMarks {
 
     /// Whether a mark or an answer waits to be sent.
     pub(super) fn has_frames(&self) -> bool {
-        self.owed.is_some() || self.open.as_ref().is_some_and(|open| !open.is_sent)
+        self.owed.is_some() || self.open.as_ref().is_some_and(|open| open.sent.is_none())
     }
 
     /// The mark and the answer, each if its backlog is sent.
-    pub(super) fn take_frames(&mut self, shards: &Shards, sent: &Sent) -> Vec<Frame> {
+    pub(super) fn take_frames(&mut self, shards: &Shards, sent: &Sent, now: Time) -> Vec<Frame> {
         let mut frames = Vec::new();
-        if let Some(open) = self.open.as_mut().filter(|open| !open.is_sent)
+        if let Some(open) = self.open.as_mut().filter(|open| open.sent.is_none())
             && open.backlog.is_sent(shards, sent)
         {
-            open.is_sent = true;
+            open.sent = Some(now);
             frames.push(Frame::Mark { ticket: open.ticket, after_adoptions: true });
         }
         if let Some((ticket, _)) = self.owed.take_if(|(_, backlog)| backlog.is_sent(shards, sent)) {

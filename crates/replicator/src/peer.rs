@@ -309,7 +309,7 @@ impl PeerInner {
         let has_more = self.put_answers(shards, now, &mut put);
         if has_marks {
             let sent = std::array::from_fn(|shard| self.sent_upto(shard));
-            self.adoptions.take_frames(shards, &sent).into_iter().for_each(|it| put.frame(it));
+            self.adoptions.take_frames(shards, &sent, now).into_iter().for_each(|it| put.frame(it));
         }
         has_more
     }

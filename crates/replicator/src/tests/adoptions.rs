@@ -64,3 +64,17 @@ async fn peer_without_link_delays_no_linger() {
     cluster.cut("a", "b");
     assert!(a_knows_adoptions(&cluster, moved));
 }
+
+#[tokio::test(start_paused = true)]
+async fn lost_mark_is_repeated() {
+    let (cluster, moved) = adopting().await;
+    cluster.settle(|_, _| false);
+    assert!(!a_knows_adoptions(&cluster, moved));
+    assert!(!cluster.take_due("a", "b").is_empty());
+    for (waited_ms, is_known) in [(900, false), (100, true)] {
+        tokio::time::advance(Duration::from_millis(waited_ms)).await;
+        assert!(!a_knows_adoptions(&cluster, moved));
+        exchange(&cluster);
+        assert_eq!(a_knows_adoptions(&cluster, moved), is_known, "{waited_ms}");
+    }
+}
