@@ -229,7 +229,9 @@ impl Listener<'_> {
                 if let (GapReason::Reconnected, Some(topic)) = (gap.reason, gap.topics.first())
                     && let Some(since) = self.since.take()
                 {
-                    let why = format!("waxwing history {topic} --since {since}");
+                    let namespace = self.globals.namespace.as_ref().map(|it| format!(" -n {it}"));
+                    let namespace = namespace.unwrap_or_default();
+                    let why = format!("waxwing history {topic} --since {since}{namespace}");
                     print_notice(self.globals, &format!("hint: this shows the reason: {why}"));
                 }
             }

@@ -26,8 +26,9 @@ pub(super) async fn run(globals: &Globals) -> anyhow::Result<()> {
         print_notice(globals, &format!("node {} {what}", escape_line(&node.name)));
     }
     for StartId { name, since } in &report.lost {
-        let what =
-            format!("the totals leave out node {name} from {since}, which ended without a drain");
+        let what = format!(
+            "the totals leave out node {name} from {since}, which has left no final totals"
+        );
         print_notice(globals, &escape_line(&what));
     }
     if report.silent.is_empty() {

@@ -1,6 +1,6 @@
 //! Client of the control service, with hints for its errors.
 
-use tonic::{Code, Status};
+use tonic::Status;
 use waxwing_proto::v1::control_client::ControlClient;
 
 use crate::cli::Globals;
@@ -53,12 +53,6 @@ pub(super) fn control_error(status: Status) -> anyhow::Error {
         Some((_, hint)) => {
             Hinted { what: status.message().to_owned(), hint: (*hint).to_owned() }.into()
         }
-        None if status.code() == Code::Unimplemented => Hinted {
-            what: "this node has no control service".to_owned(),
-            hint: "the node may have another version; compare it with: waxwing --version"
-                .to_owned(),
-        }
-        .into(),
         None => status_error(status),
     }
 }

@@ -5,7 +5,7 @@
 //!   the list, so a removal rewrites few bytes, and needs no entry of its namespace. Each write
 //!   drops the expired entries of its list, whichever namespace they belong to.
 //! - The field `REFUSED_TOKENS` of a namespace has users who are removed from all its topics.
-//!   Nodes only read this field, which stored data can have.
+//!   Versions up to 0.7.0 wrote this field. This version only reads it.
 //!
 //! Invariant: an entry that this version cannot read stays in its list, and the others apply.
 

@@ -64,7 +64,7 @@ impl Copies {
         self.starts.entry(start).and_modify(|known| known.heard = known.heard.max(generation));
     }
 
-    /// Another node has the log of this start. `None` if it has named no generation.
+    /// Records that another node has this generation of the start's log.
     pub fn set_found(&mut self, start: Start, generation: u64) {
         self.starts.entry(start).and_modify(|known| known.is_missing &= generation < known.heard);
     }
