@@ -1313,7 +1313,7 @@ pub struct Mark {
 pub struct Applied {
     #[prost(uint64, tag = "1")]
     pub ticket: u64,
-    /// As in the `Mark`. Version 0.6.0 answers at once, without it.
+    /// as in the `Mark`
     #[prost(bool, tag = "2")]
     pub after_adoptions: bool,
 }
@@ -1665,7 +1665,7 @@ pub struct LogSummary {
     #[prost(bytes = "bytes", tag = "2")]
     pub payload: ::prost::bytes::Bytes,
     /// Only in the request: the answer may omit the logs of a topic without messages, if they equal
-    /// those of the last such topic that has logs. Version 0.4.0 ignores it.
+    /// those of the last such topic that has logs.
     #[prost(bool, tag = "3")]
     pub may_omit: bool,
 }
@@ -2152,7 +2152,7 @@ pub struct LogRestored {
     pub upto: u64,
     #[prost(uint64, tag = "4")]
     pub ended_ago_ms: u64,
-    /// of the restored copy; 0 from version 0.5.0
+    /// of the restored copy
     #[prost(uint64, tag = "5")]
     pub generation: u64,
 }

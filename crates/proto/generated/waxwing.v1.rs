@@ -74,8 +74,7 @@ pub mod request {
         #[prost(message, tag = "15")]
         Respond(super::CallResponse),
         /// The first step of a member's drain. The reply follows the last message. Send the bye when all
-        /// are handled. Nodes before version 0.5.0 refuse this request: send the bye at once then, and
-        /// read until the stream ends.
+        /// are handled.
         #[prost(message, tag = "16")]
         StopTaking(super::StopTaking),
     }
@@ -155,7 +154,6 @@ pub struct Welcome {
     pub endpoints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Replaces the `endpoints` of the welcome when the ready nodes have changed, once a second at most.
-/// Nodes send it since version 0.5.0.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Endpoints {
     #[prost(string, repeated, tag = "1")]

@@ -493,8 +493,7 @@ type Request_Respond struct {
 
 type Request_StopTaking struct {
 	// The first step of a member's drain. The reply follows the last message. Send the bye when all
-	// are handled. Nodes before version 0.5.0 refuse this request: send the bye at once then, and
-	// read until the stream ends.
+	// are handled.
 	StopTaking *StopTaking `protobuf:"bytes,16,opt,name=stop_taking,json=stopTaking,proto3,oneof"`
 }
 
@@ -949,7 +948,6 @@ func (x *Welcome) GetEndpoints() []string {
 }
 
 // Replaces the `endpoints` of the welcome when the ready nodes have changed, once a second at most.
-// Nodes send it since version 0.5.0.
 type Endpoints struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
