@@ -38,7 +38,7 @@ export type { Lease, LeaseOptions } from './node/lease.js';
 export type { Member } from './node/member.js';
 export type { Room } from './node/room.js';
 export type { Responder, Service } from './node/service.js';
-export type { ConnectOptions } from './node/settings.js';
+export type { ConnectionEvent, ConnectOptions } from './node/settings.js';
 export type { Subscription } from './node/subscription.js';
 export type { Tracked } from './node/tracked.js';
 export type { RemoveOptions } from './removal.js';

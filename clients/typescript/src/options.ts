@@ -60,7 +60,7 @@ const OF_CLIENTS = {
   http: ['app', 'key', 'keyFile', 'namespace', 'timeout', 'fetch'],
   connect: [
     'app', 'key', 'keyFile', 'namespace', 'timeout', 'tls', 'ca', 'cert', 'certKey', 'linger', 'onWarning',
-    'onUnconfirmed',
+    'onUnconfirmed', 'onConnection', 'name',
   ],
 };
 

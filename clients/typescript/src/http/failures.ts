@@ -7,6 +7,8 @@ interface Finding {
   step: string;
 }
 
+type Cause = Partial<Error> & { code?: string };
+
 const START = 'start a cluster with `waxwing dev`, or check the addresses';
 const PORT = 'check the port: 7402 is for HTTP by default, 7400 for gRPC and 7403 for Redis clients';
 const SILENT = {
@@ -19,11 +21,14 @@ const OTHER_NODE = 'try again, or add the addresses of other nodes';
 const NO_SERVER = /No server is available|no healthy upstream|no available server/;
 
 const NO_TLS = { reason: 'the port uses no TLS', step: 'write http://, or check the port' };
+/** The failures that show that no node has received the request. */
 const FINDINGS: Record<string, Finding> = {
   ECONNREFUSED: { reason: 'connection refused', step: START },
   ENOTFOUND: { reason: 'unknown host name', step: START },
   EAI_AGAIN: { reason: 'the name server does not answer', step: START },
   UND_ERR_CONNECT_TIMEOUT: { reason: 'no answer in time', step: START },
+  NOT_HTTP: { reason: 'the port does not speak HTTP', step: `if the nodes use TLS, write https://; ${PORT}` },
+  REFUSED_STREAM: { reason: 'the server accepts no request at present (REFUSED_STREAM)', step: OTHER_NODE },
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
   ERR_TLS_CERT_ALTNAME_INVALID: {
@@ -36,12 +41,18 @@ const FINDINGS: Record<string, Finding> = {
   },
 };
 
-/** Returns the code of the system or of Node.js, which `fetch` puts into the cause. */
+/**
+ * Returns the code of the system or of Node.js, which `fetch` puts into the cause. Only their messages
+ * show NOT_HTTP and REFUSED_STREAM.
+ */
 function codeOf(error: unknown): string {
-  const { cause, code } = error as { cause?: { code?: string; name?: string }; code?: unknown };
+  const { cause, speaksHttp, ...own } = error as { cause?: Cause; speaksHttp?: boolean; code?: unknown };
+  const message = cause?.message ?? (error as Error).message;
   // Node.js 26 gives the errors of its parser no code.
-  if (cause?.name === 'HTTPParserError') return cause.code ?? 'HPE_UNKNOWN';
-  return cause?.code ?? (typeof code === 'string' ? code : '');
+  const ofCause = cause?.code ?? (cause?.name === 'HTTPParserError' ? 'HPE_UNKNOWN' : undefined);
+  const code = ofCause ?? (typeof own.code === 'string' ? own.code : '');
+  if (code.startsWith('HPE_') && !speaksHttp && /Expected HTTP\//.test(message)) return 'NOT_HTTP';
+  return code === 'ERR_HTTP2_STREAM_ERROR' && /REFUSED_STREAM/.test(message) ? 'REFUSED_STREAM' : code;
 }
 
 /** Whether the node may have received the request, although there is no answer. */
@@ -49,7 +60,7 @@ export function wasSent(error: unknown): boolean {
   const { isUnsent, cause } = error as { isUnsent?: boolean; cause?: { syscall?: string } };
   if (isUnsent || cause?.syscall === 'connect') return false;
   const code = codeOf(error);
-  return !(code in FINDINGS) && !isUntrusted(code) && !code.startsWith('HPE_');
+  return !(code in FINDINGS) && !isUntrusted(code);
 }
 
 /**
@@ -57,7 +68,8 @@ export function wasSent(error: unknown): boolean {
  * loses its name and its route, and its published port closes connections.
  */
 export function isTemporary(error: unknown): boolean {
-  return error instanceof WaxwingError || /^E(CONN|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)/.test(codeOf(error));
+  if (error instanceof WaxwingError) return true;
+  return /^(E(CONN|HOSTUNREACH|NETUNREACH|NOTFOUND|AI_AGAIN)|REFUSED_STREAM)/.test(codeOf(error));
 }
 
 function parseObject(body: string): Record<string, unknown> | undefined {
@@ -123,9 +135,7 @@ function diagnose(error: unknown): Finding {
     const step = 'let Node.js trust the authority of the nodes: NODE_EXTRA_CA_CERTS=ca.pem';
     return { reason: `the certificate is not trusted (${code})`, step };
   }
-  if (code.startsWith('HPE_')) {
-    return { reason: 'the port does not speak HTTP', step: `if the nodes use TLS, write https://; ${PORT}` };
-  }
+  if (code.startsWith('HPE_')) return { reason: 'the answer is cut or malformed', step: 'see the log of the proxy' };
   const { name, message } = error as Error;
   if (name === 'TimeoutError') return SILENT;
   if (!wasSent(error)) return { reason: `no connection (${code})`, step: START };

@@ -12,6 +12,7 @@ import { onceKey } from '../once.js';
 import { checkOptions, checkSameNamespace, clientArguments } from '../options.js';
 import { removal, type RemoveOptions } from '../removal.js';
 import { runtime } from '../runtime.js';
+import { shuffledForProcess } from '../shuffle.js';
 import { eventRow, type HttpSendOptions, type SentEvent } from '../state.js';
 import { untilUnblocked } from '../stateful/own-topic.js';
 import { Requests, type Outcome } from './requests.js';
@@ -115,7 +116,7 @@ export class Http {
     const key = currentKey();
     const app = findApp(options.app, given.length > 0 || key !== '');
     const ofApp = app?.http.map((address) => `http${app.ca || isPublic(app) ? 's' : ''}://${address}`);
-    const urls = given.length > 0 ? given : (ofApp ?? ['http://127.0.0.1:7402']);
+    const urls = given.length > 0 ? given : shuffledForProcess(ofApp ?? ['http://127.0.0.1:7402']);
     const { fetch: own, timeout = 4 } = options;
     const isPinned = (url: string) => Boolean(app?.ca) && url.startsWith('https:');
     if (app && !key) given.filter((url) => !isPinned(url)).forEach((url) => checkPlain(app, url, app.http));

@@ -3,8 +3,9 @@ import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
 import { Liveness } from './liveness.js';
 import type { Losses } from './losses.js';
-import { methods, type Event, type Hello, type Reply, type Request, type ServerFrame, type Welcome } from './proto.js';
-import { callError, Connection, late, nodeError, FLUSH } from './rpc.js';
+import { methods } from './proto.js';
+import type { Event, GoAway, Hello, Reply, Request, ServerFrame, Welcome } from './proto.js';
+import { callError, CLIENT, Connection, late, nodeError, FLUSH } from './rpc.js';
 import type { Settings } from './settings.js';
 import { deferred, waitAtMost, type Deferred } from './time.js';
 import { encode, PREFIX, type DeepPartial } from './wire.js';
@@ -72,6 +73,8 @@ export class Attachment {
   error?: WaxwingError;
   hasEnded = false;
   hasSentBye = false;
+  /** The request to move, if there is one. */
+  goAway?: GoAway;
   /** A GOAWAY of HTTP/2 has begun the move. */
   isClosedByProxy = false;
   /** The session's namespace. Absent until the headers of the response report it. */
@@ -85,7 +88,6 @@ export class Attachment {
   private liveness?: Liveness;
   private hold?: Hold;
   private isWelcome = false;
-  private hasGoAway = false;
   private ids = 0;
   /** Messages that request no reply, and how many of them the node certainly has. */
   private oneWay = 0;
@@ -109,7 +111,7 @@ export class Attachment {
 
   constructor(
     readonly address: string,
-    settings: Settings,
+    private readonly settings: Settings,
   ) {
     this.connection = new Connection(address, settings);
   }
@@ -149,7 +151,7 @@ export class Attachment {
     });
     // A proxy that allows one call for each connection would cause endless moves.
     this.connection.onGoAway(() => {
-      if (!this.isWelcome || this.hasGoAway) return;
+      if (!this.isWelcome || this.goAway) return;
       this.isClosedByProxy = true;
       this.receive({ goAway: { reason: '', grace: null, endpoints: [] } });
     });
@@ -175,7 +177,7 @@ export class Attachment {
       thaw: () => this.holdRequests(),
       end: () => this.close(late()),
     });
-    this.send({ id: 1, hello });
+    this.send({ id: 1, hello: { ...hello, client: CLIENT, name: this.settings.name, canMove: true } });
     return this.welcome.promise;
   }
 
@@ -364,7 +366,7 @@ export class Attachment {
       this.isWelcome = true;
       return this.welcome.resolve(event.welcome);
     }
-    if (event.goAway) this.hasGoAway = true;
+    if (event.goAway) this.goAway = event.goAway;
     if (event.reply && !this.answer(event.reply)) return;
     if (this.listener) return this.listener(event);
     this.kept.push(event);

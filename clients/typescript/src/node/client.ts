@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
-import { checkNames, wellFormed, wellFormedHeaders } from '../input.js';
+import { brief, checkNames, wellFormed, wellFormedHeaders } from '../input.js';
 import { encode, Message, type Data, type Person, type PersonEvent, type Published } from '../model.js';
 import { onceKey } from '../once.js';
 import { checkOptions, checkSameNamespace } from '../options.js';
@@ -153,6 +153,11 @@ export class Client {
     return client;
   }
 
+  /** Whether a node has the client's session. Calls wait while none has. See also `onConnection`. */
+  get isConnected(): boolean {
+    return this.session.isConnected;
+  }
+
   /**
    * Publishes text, bytes, or anything that JSON can hold. If the error has the code
    * `outcome_unknown`, the message may or may not have been published.
@@ -235,13 +240,18 @@ export class Client {
     return new Message(topic, payload, '', {}, '', new Date());
   }
 
-  /** Answers the requests to a topic, as a member of a group. Resolves when it has joined. */
+  /** Answers the requests to a topic, which is no pattern, as a member of a group. Resolves when it has joined. */
   async serve(topic: string, responder: Responder, options: ServeOptions = {}): Promise<Service> {
     const call = 'serve(topic, responder, options)';
     if (typeof responder !== 'function') {
       throw new WaxwingError('invalid', 'the responder is not a function', `write ${call}`);
     }
     this.check(call, options, ['group', 'concurrency']);
+    const pattern = [topic].flat().find((name) => /[*?[]/.test(name));
+    if (pattern) {
+      const hint = 'call serve once for each topic, with a name without *, ? and [';
+      throw new WaxwingError('invalid', `${brief(pattern)}: serve takes no pattern`, hint);
+    }
     const concurrency = options.concurrency ?? 64;
     const member = this.newMember(topic, { group: options.group ?? 'default', prefetch: concurrency });
     const { namespace, timeout } = this.settings;

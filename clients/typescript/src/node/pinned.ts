@@ -10,7 +10,7 @@ export type Send = (url: string, init: RequestInit) => Promise<Reply>;
 
 /**
  * Returns a `fetch` that trusts only `ca`, for certificates with the name `servername`. An error
- * before the end of the handshake has `isUnsent`.
+ * before the end of the handshake has `isUnsent`, and one after a valid answer has `speaksHttp`.
  */
 export function pinnedFetch(ca: string, servername: string, connectSeconds: number): Send {
   // NODE_TLS_REJECT_UNAUTHORIZED must not turn the check off.
@@ -44,9 +44,11 @@ function fetchWith(agent: PlainAgent, isPinned: boolean, connectSeconds: number)
         clearTimeout(timer);
       };
       outgoing.on('socket', (socket) => (socket.connecting ? socket.once(opened, onOpen) : onOpen()));
+      let hasAnswer = false;
+      for (const event of ['information', 'response']) outgoing.once(event, () => (hasAnswer = true));
       outgoing.on('error', (error) => {
         clearTimeout(timer);
-        reject(Object.assign(error, { isUnsent, isPinned }));
+        reject(Object.assign(error, { isUnsent, isPinned, speaksHttp: hasAnswer || outgoing.reusedSocket }));
       });
       // With a text as the body, Node.js would encode the headers in another way.
       outgoing.end(typeof body === 'string' ? Buffer.from(body) : (body as Uint8Array | undefined));

@@ -67,7 +67,7 @@ export class Presences {
   /** Creates a request. The cluster recognises a repeated request by its revision. */
   request(topic: string, key: string, id: string, meta: Buffer): TrackRequest {
     this.revision += 1;
-    return { topic, key, id, meta, revision: this.revision };
+    return { topic, key, id, meta, revision: this.revision, restores: false };
   }
 
   /** Notes what a node has accepted. */
@@ -82,7 +82,7 @@ export class Presences {
    * because an earlier snapshot could lack these presences.
    *
    * In a resumed session it sends updates. They fail if another session has taken the presence over,
-   * so this one does not take it back.
+   * so this one does not take it back. A track with `restores` waits on the node in that case.
    */
   async restore(attachment: Attachment, isResumed: boolean, onRefused: OnRefused): Promise<void> {
     const repeated = [...this.answered.values()].map(({ untrack }) => untrack);
@@ -118,7 +118,7 @@ export class Presences {
     onRefused: OnRefused,
   ): Promise<void> {
     try {
-      await attachment.ask(isUpdate ? { update: track } : { track });
+      await attachment.ask(isUpdate ? { update: track } : { track: { ...track, restores: true } });
     } catch (error) {
       // Another request may have changed or ended the presence, and reports that.
       if (error instanceof Unsent || this.tracked.get(nameOf(track)) !== track) return;

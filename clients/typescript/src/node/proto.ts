@@ -101,6 +101,8 @@ export interface Hello {
   linger: Duration | null;
   epoch: number;
   overlap: boolean;
+  name: string;
+  canMove: boolean;
 }
 
 export interface SubscribeRequest {
@@ -128,6 +130,7 @@ export interface TrackRequest {
   id: string;
   meta: Buffer;
   revision: number;
+  restores: boolean;
 }
 
 export interface UntrackRequest {
@@ -329,6 +332,7 @@ export interface TopicResult {
   position: string;
   recovered?: boolean;
   reason: string;
+  latest: boolean;
 }
 
 export interface PublishResponse {
@@ -436,6 +440,8 @@ function writeHello(writer: Writer, it: DeepPartial<Hello>): Writer {
   if (it.linger) writeDuration(writer.uint32(26).fork(), it.linger).ldelim();
   if (it.epoch) writer.uint32(32).uint64(Math.min(it.epoch, Number.MAX_SAFE_INTEGER));
   if (it.overlap) writer.uint32(40).bool(it.overlap);
+  if (it.name != null && it.name !== '') writer.uint32(50).string(String(it.name));
+  if (it.canMove) writer.uint32(56).bool(it.canMove);
   return writer;
 }
 
@@ -466,6 +472,7 @@ function writeTrackRequest(writer: Writer, it: DeepPartial<TrackRequest>): Write
   if (it.id != null && it.id !== '') writer.uint32(26).string(String(it.id));
   if (it.meta) writer.uint32(34).bytes(it.meta);
   if (it.revision) writer.uint32(40).uint64(Math.min(it.revision, Number.MAX_SAFE_INTEGER));
+  if (it.restores) writer.uint32(48).bool(it.restores);
   return writer;
 }
 
@@ -787,7 +794,7 @@ function readError(reader: Reader, end: number): Error {
 }
 
 function readTopicResult(reader: Reader, end: number): TopicResult {
-  const it: TopicResult = { topic: '', confirmed: 0, members: 0, error: null, position: '', recovered: undefined, reason: '' };
+  const it: TopicResult = { topic: '', confirmed: 0, members: 0, error: null, position: '', recovered: undefined, reason: '', latest: false };
   for (let tag; reader.pos < end;) switch ((tag = reader.uint32())) {
     case 10: it.topic = reader.string(); break;
     case 16: it.confirmed = reader.uint32(); break;
@@ -796,6 +803,7 @@ function readTopicResult(reader: Reader, end: number): TopicResult {
     case 42: it.position = reader.string(); break;
     case 48: it.recovered = reader.bool(); break;
     case 58: it.reason = reader.string(); break;
+    case 64: it.latest = reader.bool(); break;
     default: reader.skipType(tag & 7);
   }
   return it;

@@ -54,11 +54,15 @@ export class Room implements AsyncIterable<Message | PersonEvent | Gap> {
     return this.subscription.position(this.topic);
   }
 
-  async leave(): Promise<void> {
+  /**
+   * Leaves the room, and ends its loop. You stay listed for `linger` seconds. Others see no change if
+   * a client joins with the same key and id within that time.
+   */
+  async leave(linger = 0): Promise<void> {
     this.subscription.close();
     this.onLeave();
     this.forgetSignal();
-    await (this.leaving ??= this.presence?.end());
+    await (this.leaving ??= this.presence?.end(linger));
   }
 
   private async *read(): Loop<Message | PersonEvent | Gap> {

@@ -3,6 +3,7 @@
 // may lead the next try to another node.
 // Invariant: of the tries that have reached a node, only one at a time sends a hello.
 import { WaxwingError } from '../errors.js';
+import { shuffled } from '../shuffle.js';
 import { Attachment } from './attachment.js';
 import { NEXT_ADDRESS } from './dial.js';
 import { onAbort } from './ending.js';
@@ -13,6 +14,8 @@ import { deferred, waitAtMost } from './time.js';
 const NEXT_REPEAT = 2;
 const TRY_MIN = 4;
 const REPEAT_MAX = 20;
+/** Seconds in which a round tries only the target of a rebalance. The old node serves the client meanwhile. */
+const HEAD_START = 2;
 /** A node may have ended a try while the event loop stood still for this long. */
 const STALL = 5;
 
@@ -32,17 +35,29 @@ export class Round {
   private readonly answered = new Set<string>();
   private readonly tries = new Set<Try>();
   private readonly limit: number;
+  private readonly addresses: readonly string[];
   private untried: string[];
+  /** Seconds from the next first try to the one after it. */
+  private step: number;
   private repeats = 0;
   /** The seconds in which the event loop has waited for tries. */
   private now = 0;
   private nextAt = 0;
   private news = deferred<void>();
 
+  /**
+   * The new stream replaces `old`. The addresses in its GoAway come first. Its own address is the last,
+   * because a load balancer there leads to other nodes too.
+   */
   constructor(
-    private readonly addresses: readonly string[],
+    known: readonly string[],
     private readonly settings: Settings,
+    old?: Attachment,
   ) {
+    const addresses = new Set([...shuffled(old?.goAway?.endpoints ?? []), ...known]);
+    if (old && addresses.delete(old.address)) addresses.add(old.address);
+    this.addresses = [...addresses];
+    this.step = old?.goAway?.reason === 'rebalance' && !old.hasEnded ? HEAD_START : NEXT_ADDRESS;
     this.untried = [...addresses];
     this.limit = Math.max(settings.timeout, TRY_MIN);
   }
@@ -83,7 +98,8 @@ export class Round {
     };
     next.stream.connect().then(() => end('reached'), end);
     this.tries.add(next);
-    this.nextAt = this.now + (this.untried.length > 0 ? NEXT_ADDRESS : NEXT_REPEAT);
+    this.nextAt = this.now + (this.untried.length > 0 ? this.step : NEXT_REPEAT);
+    this.step = NEXT_ADDRESS;
   }
 
   private endOf({ isFirst, start }: Try): number {

@@ -1,6 +1,8 @@
-import { callNamespace } from '../call-namespace.js';
+import { callNamespace, inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
+import { reasonOf } from '../input.js';
 import { invitesRepeat, ONCE_SECONDS } from '../once.js';
+import { shuffled } from '../shuffle.js';
 import { tooLate, Unsent, type Attachment } from './attachment.js';
 import { explain } from './diagnose.js';
 import { Duplicates } from './duplicates.js';
@@ -9,9 +11,9 @@ import { Losses } from './losses.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
 import { isHelloLate, Round } from './round.js';
-import { CLIENT, FLUSH, type Connection } from './rpc.js';
+import { FLUSH, type Connection } from './rpc.js';
 import { addTo } from './router.js';
-import type { Settings } from './settings.js';
+import type { ConnectionEvent, Settings } from './settings.js';
 import { Backoff, toDuration, waitAtMost } from './time.js';
 
 /** Time limits in milliseconds. */
@@ -36,7 +38,7 @@ export interface SessionListener {
 
 /**
  * Session with a cluster. It reconnects when a connection breaks, and moves to another node when its
- * node drains. It then subscribes, tracks and watches again.
+ * node sends a GoAway. It then subscribes, tracks and watches again.
  */
 export class Session {
   readonly interest = new Interest();
@@ -46,6 +48,8 @@ export class Session {
   private current?: Attachment;
   /** The attachment with the last welcome. Its kept snapshots would undo presence events of others. */
   private newest?: Attachment;
+  /** `newest` has not ended. */
+  private isAttached = false;
   private readonly waiting = new Set<(attachment?: Attachment) => void>();
   private readonly duplicates = new Duplicates();
   private token: Buffer = Buffer.alloc(0);
@@ -76,6 +80,10 @@ export class Session {
 
   get isClosed(): boolean {
     return this.closing.signal.aborted;
+  }
+
+  get isConnected(): boolean {
+    return this.isAttached && !this.isClosed;
   }
 
   /**
@@ -241,14 +249,8 @@ export class Session {
 
   /** Attaches to the first node that accepts the client. `old` receives events meanwhile. */
   private async tryAll(old: Attachment | undefined): Promise<Attachment | undefined> {
-    // Random, so that the clients of a failed node spread over the others. The address of `old` is
-    // the last one. Behind a load balancer, it leads to the other nodes too.
-    const reported = this.endpoints
-      .map((address) => ({ address, order: Math.random() }))
-      .sort((a, b) => a.order - b.order);
-    const known = new Set([...reported.map(({ address }) => address), ...this.settings.addresses]);
-    if (old && known.delete(old.address)) known.add(old.address);
-    this.round = new Round([...known], this.settings);
+    // Random, so that the clients of a failed node spread over the others.
+    this.round = new Round([...shuffled(this.endpoints), ...this.settings.addresses], this.settings, old);
     const attaching = this.attach(this.round, old);
     this.attaching = attaching;
     return attaching;
@@ -289,14 +291,34 @@ export class Session {
     const overlap = old !== undefined && !old.hasEnded;
     const linger = this.settings.linger === undefined ? null : toDuration(this.settings.linger);
     next.isComplete = overlap || this.token.length === 0;
-    const welcome = await next.hello({ resumeToken: this.token, client: CLIENT, epoch: this.epoch, overlap, linger });
-    this.newest = next;
+    const welcome = await next.hello({ resumeToken: this.token, epoch: this.epoch, overlap, linger });
+    this.setNewest(next, welcome.node);
     if (this.settings.checksTenant) this.tenant = next.namespace ?? this.tenant;
     old?.supersede();
     [this.token, this.epoch, this.endpoints] = [welcome.resumeToken, welcome.epoch, welcome.endpoints];
     const restored = this.restore(next, welcome.resumed);
     this.use(next);
     return { restored };
+  }
+
+  private setNewest(next: Attachment, node: string): void {
+    if (this.newest) this.reportConnection({ type: this.isAttached ? 'moved' : 'reconnected', node });
+    [this.newest, this.isAttached] = [next, true];
+    void next.end.then(() => {
+      if (this.newest !== next) return;
+      this.isAttached = false;
+      const error = next.error ?? new WaxwingError('no_node', 'the node has ended the stream');
+      this.reportConnection({ type: 'disconnected', node, error });
+    });
+  }
+
+  /** The listener runs later, so that it can neither interrupt the session nor see half of a change. */
+  private reportConnection(event: ConnectionEvent): void {
+    const { namespace, onConnection, warn } = this.settings;
+    if (!onConnection || this.isClosed) return;
+    Promise.resolve()
+      .then(() => inNamespace(namespace, () => onConnection(event)))
+      .catch((error: unknown) => warn(`onConnection has failed: ${reasonOf(error)}`));
   }
 
   private async restore(next: Attachment, isResumed: boolean): Promise<void> {
@@ -318,7 +340,9 @@ export class Session {
     attachment.listen((event) => {
       if (!event.goAway) this.receive(attachment, event);
       else if (!moving && !this.isClosed) {
-        if (event.goAway.endpoints.length > 0) this.endpoints = event.goAway.endpoints;
+        const { reason, endpoints } = event.goAway;
+        // A drain lists all other nodes, and a rebalance only its target.
+        if (reason !== 'rebalance' && endpoints.length > 0) this.endpoints = endpoints;
         this.hasProxy ||= attachment.isClosedByProxy;
         moving = this.move(attachment);
       }

@@ -1,15 +1,31 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { parse } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { checkPlain, findApp, isPublic, NODE_NAME, type AppOptions } from '../app.js';
 import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { fromFiles } from '../files.js';
+import { wellFormed } from '../input.js';
 import { accessHeaders, checkTenant, findKey, opensAllTenants } from '../key.js';
+import { shuffled } from '../shuffle.js';
 import { checkAddresses } from './addresses.js';
 import { checkValues } from './values.js';
 
+/** A change of the connection that has the client's subscriptions and presences. */
+export interface ConnectionEvent {
+  /** `reconnected` follows `disconnected`. `moved` is a change without a break, as in a drain. */
+  type: 'disconnected' | 'reconnected' | 'moved';
+  /** The name of the lost node for `disconnected`, and otherwise of the new one. */
+  node: string;
+  /** The cause of `disconnected`. */
+  error?: WaxwingError;
+}
+
 export interface ConnectOptions extends AppOptions {
+  /** Names this program in `waxwing sessions list`. Default: script and host, such as `server@web-3`. */
+  name?: string;
   /** Use TLS. Implied by `ca`. Without `ca`, the authorities of Node.js are trusted. */
   tls?: boolean;
   /** File with the authority that signed the nodes' certificates. Default: `WAXWING_CA`. */
@@ -37,6 +53,8 @@ export interface ConnectOptions extends AppOptions {
    * `confirm: 'none'`, and replies of services. The client also warns.
    */
   onUnconfirmed?: (count: number) => unknown;
+  /** Receives each change of the connection between `connect` and `close`, in order. */
+  onConnection?: (event: ConnectionEvent) => unknown;
 }
 
 /** With `servername`, `ca` is that of the app, and all nodes have this name. */
@@ -49,6 +67,7 @@ export interface Tls {
 
 /** The options of a client, with their defaults. */
 export interface Settings {
+  name: string;
   addresses: string[];
   /** No argument, variable or app names a node. */
   hasDefaultNode: boolean;
@@ -62,6 +81,7 @@ export interface Settings {
   timeout: number;
   warn: (text: string) => void;
   onUnconfirmed?: (count: number) => unknown;
+  onConnection?: (event: ConnectionEvent) => unknown;
 }
 
 /** Timers can't wait more seconds. */
@@ -70,7 +90,7 @@ const DEFAULT_NODE = '127.0.0.1:7400';
 const CERTIFICATES = /-----BEGIN (TRUSTED )?CERTIFICATE.*?(END \1CERTIFICATE-----|$)/gs;
 
 export function readSettings(addresses: readonly string[], options: ConnectOptions): Settings {
-  checkValues(options, ['linger', 'timeout', 'onUnconfirmed']);
+  checkValues(options, ['name', 'linger', 'timeout', 'onUnconfirmed', 'onConnection']);
   const variable = process.env['WAXWING_NODES'];
   const given = checkAddresses(addresses.length > 0 || !variable ? addresses : variable.split(','));
   const ca = options.ca ?? (process.env['WAXWING_CA'] || undefined);
@@ -100,7 +120,8 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
   const roots = ca || (pinned ? undefined : process.env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH']); // as gRPC's libraries
   const tls = isSecure ? fromFiles([roots, options.cert, options.certKey], readTls, warn) : undefined;
   return {
-    addresses: given.length > 0 ? given : (app?.grpc ?? [DEFAULT_NODE]),
+    name: wellFormed(options.name || defaultName()),
+    addresses: given.length > 0 ? given : shuffled(app?.grpc ?? [DEFAULT_NODE]),
     hasDefaultNode: given.length === 0 && !app,
     tls,
     headers: () => accessHeaders(currentKey() || app?.key, namespace),
@@ -108,6 +129,7 @@ export function readSettings(addresses: readonly string[], options: ConnectOptio
     checksTenant: !namespace && opensAllTenants(key, app),
     linger: options.linger,
     onUnconfirmed: options.onUnconfirmed,
+    onConnection: options.onConnection,
     timeout: Math.min(options.timeout ?? 20, TIMEOUT_MAX),
     warn,
   };
@@ -131,6 +153,19 @@ export function warnOfOtherNodes({ warn }: Settings): void {
   const isDefault = (node: string) => /^(127\.0\.0\.1|localhost)(:7400)?$/.test(node.trim());
   if (!nodes || nodes.split(',').some(isDefault)) return;
   warn(`the client uses ${DEFAULT_NODE}, and not WAXWING_NODE; set WAXWING_NODES for other nodes`);
+}
+
+/** Returns `PROGRAM@HOST`, without the parts that Deno's permissions hide. */
+function defaultName(): string {
+  const known = (read: () => string) => {
+    try {
+      return read();
+    } catch {
+      return '';
+    }
+  };
+  const program = known(() => parse(process.argv[1] || process.argv0).name);
+  return [program, known(hostname)].filter(Boolean).join('@');
 }
 
 function check(tls: Tls): void {

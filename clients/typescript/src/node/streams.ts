@@ -2,7 +2,7 @@
 import { WaxwingError } from '../errors.js';
 import { Unsent, type Attachment } from './attachment.js';
 import { Round } from './round.js';
-import { callError, CLIENT } from './rpc.js';
+import { callError } from './rpc.js';
 import type { Session } from './session.js';
 import type { Settings } from './settings.js';
 import { toDuration } from './time.js';
@@ -34,13 +34,11 @@ export class Streams {
     private readonly session: Session,
   ) {}
 
-  /** Tries all nodes, and that of `old` last. Behind a load balancer, it leads to the others. */
+  /** Tries all nodes. The new stream replaces `old`. */
   async open(signal: AbortSignal, old?: Attachment): Promise<Attachment> {
-    const addresses = new Set(this.session.addresses());
-    if (old && addresses.delete(old.address)) addresses.add(old.address);
-    const round = new Round([...addresses], this.settings);
+    const round = new Round(this.session.addresses(), this.settings, old);
     const overlap = () => old?.hasEnded === false; // a draining node then refuses the hello
-    const stream = await round.run(signal, (it) => it.hello({ client: CLIENT, linger: toDuration(0), overlap: overlap() }));
+    const stream = await round.run(signal, (it) => it.hello({ linger: toDuration(0), overlap: overlap() }));
     if (stream && !signal.aborted) return stream;
     stream?.close();
     if (signal.aborted) throw new WaxwingError('closed', 'the client is closed');

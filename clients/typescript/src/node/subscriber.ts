@@ -41,6 +41,8 @@ export class Subscriber implements Source {
       const { code, message, hint } = refused.error!;
       throw new WaxwingError(code, `${brief(refused.topic)}: ${message}`, hint);
     }
+    // A topic without a position is one that the session had already, so the node sends no value.
+    for (const { topic, latest, position } of reply.topics) if (latest && !position) subscription.beginWithLatest(topic);
     this.drop({
       topics: topics.filter((topic) => !this.router.has('topics', topic)),
       patterns: patterns.filter((pattern) => !this.router.has('patterns', pattern)),

@@ -5,7 +5,7 @@ import { positionBefore, Positions } from './positions.js';
 import { EventQueue, type Overflow } from './queue.js';
 import { waitAtMost } from './time.js';
 
-/** A number or an age. Positions are longer, and times have colons. */
+/** A number, an age or `latest`. Positions are longer, and times have colons. */
 const RELATIVE = /^[^:]{1,25}$/;
 
 /** A part of the messages that the nodes keep of a topic. */
@@ -39,6 +39,8 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
   readonly ready: Promise<void>;
   /** @internal Unlike `ready`, it does not wait for history. */
   readonly accepted: Promise<void>;
+  /** The topics that begin with earlier messages, each with its `since`. */
+  private readonly starts: Map<string, string>;
   private readonly firstPages = new Map<string, HistoryPage>();
   private readonly queue = new EventQueue<Event | Gap>();
   private readonly positions = new Positions();
@@ -54,14 +56,15 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
   constructor(
     readonly topics: readonly string[],
     readonly patterns: readonly string[],
-    private readonly since: string,
+    since: string,
     private readonly source: Source,
     signal?: AbortSignal,
   ) {
     this.forgetSignal = onAbort(signal, () => this.cancel());
     this.isBehind = since !== '';
+    this.starts = new Map(this.isBehind ? topics.map((topic) => [topic, since]) : []);
     this.accepted = source.confirm(this);
-    this.ready = this.isBehind ? this.accepted.then(() => this.readFirstPages()) : this.accepted;
+    this.ready = this.accepted.then(() => (this.isBehind ? this.readFirstPages() : undefined));
     this.ready.catch((error: WaxwingError) => this.close(error));
     this.events = endable(this.read(), () => this.cancel());
   }
@@ -107,6 +110,14 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
     if (!this.isBehind && this.queue.isEmpty) this.positions.set(topic, position);
   }
 
+  /** @internal Reads the topic's latest value from history, unless the subscription has a `since`. */
+  beginWithLatest(topic: string): void {
+    if (this.starts.has(topic)) return;
+    this.starts.set(topic, 'latest');
+    this.positions.delete(topic); // the session's position is after the value
+    this.isBehind = true;
+  }
+
   private unlessCancelled<Result>(promise: Promise<Result>): Promise<Result | undefined> {
     return new Promise((resolve, reject) => {
       const forget = onAbort(this.cancelling.signal, () => resolve(undefined));
@@ -121,8 +132,8 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
   private async readFirstPages(): Promise<void> {
     const waiting = new AbortController();
     const read = async () => {
-      for (const topic of this.topics) {
-        const page = await this.source.readHistory(topic, this.since, waiting.signal);
+      for (const [topic, since] of this.starts) {
+        const page = await this.source.readHistory(topic, since, waiting.signal);
         if (waiting.signal.aborted) return;
         this.firstPages.set(topic, page);
       }
@@ -135,7 +146,7 @@ export class Subscription<Event = Message> implements AsyncIterable<Event | Gap>
     try {
       await this.unlessCancelled(this.ready);
       if (this.isBehind) {
-        for (const topic of new Set(this.topics)) yield* this.readHistory(topic, this.since);
+        for (const [topic, since] of this.starts) yield* this.readHistory(topic, since);
         this.isBehind = false;
       }
       while (!this.isCancelled) {

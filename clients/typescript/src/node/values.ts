@@ -10,12 +10,15 @@ const COUNT: Rule = [
   'an integer from 1 to 1000000',
   (it) => Number.isInteger(it) && Number(it) >= 1 && Number(it) <= 1e6,
 ];
+const FUNCTION: Rule = ['a function', (it) => typeof it === 'function'];
 const RULES: Record<string, Rule> = {
   confirm: ["'none', 'node' or 'cluster'", (it) => it === 'none' || it === 'node' || it === 'cluster'],
   excludeSelf: ['true or false', (it) => typeof it === 'boolean'],
   group: ["a name such as 'billing'", (it) => typeof it === 'string' && it !== ''],
   signal: ['an AbortSignal', (it) => 'aborted' in Object(it)],
-  onUnconfirmed: ['a function', (it) => typeof it === 'function'],
+  name: ["a text such as 'billing@web-3'", (it) => typeof it === 'string'],
+  onConnection: FUNCTION,
+  onUnconfirmed: FUNCTION,
   concurrency: COUNT,
   prefetch: COUNT,
   linger: SECONDS,

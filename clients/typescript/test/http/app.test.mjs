@@ -12,6 +12,7 @@ import { connect, expressHandler, http, refuse, Routes, token } from 'waxwing-cl
 import * as browser from 'waxwing-client/browser';
 import WebSocket from 'ws';
 import { findApp } from '../../dist/esm/app.js';
+import { readSettings } from '../../dist/esm/node/settings.js';
 import { startApp, until, VECTORS } from '../nodes.mjs';
 
 const { value: VALUE, means: MEANS, without_tls: PLAIN } = VECTORS;
@@ -69,6 +70,20 @@ test('wrong variable names its part and no secret', () => {
       new RegExp(`part ${part} .*app env`).test(error.message) && !inspect(error).includes(VALUE.slice(-43, -31));
     assert.throws(() => http({ app: value }), isRight, value);
   }
+});
+
+test("only the app's addresses are shuffled", async () => {
+  // None of these calls connects.
+  const firsts = (read) => new Set(Array.from({ length: 200 }, () => read()[0])).size;
+  assert.equal(firsts(() => readSettings([], {}).addresses), 3);
+  assert.equal(firsts(() => readSettings(cluster.grpc, {}).addresses), 1);
+  assert.equal(firsts(() => http().requests.addresses), 1);
+  for (const urls of [cluster.http, cluster.http.toReversed()]) assert.deepEqual(http(...urls).requests.addresses, urls);
+  const many = Array.from({ length: 20 }, (_, at) => `127.0.0.1:${at + 1}`);
+  const app = PLAIN.replace(/http=[^,]+/, `http=${many.join('+')}`);
+  const code = "import('waxwing-client').then(({ http }) => console.log(http().requests.addresses))";
+  const order = () => promisify(execFile)(process.execPath, ['--eval', code], { env: { WAXWING_APP: app } });
+  assert.notEqual((await order()).stdout, (await order()).stdout);
 });
 
 test('.env counts if nothing else is set', (t) => {
@@ -161,6 +176,7 @@ test('tenants of one client are separate', async (t) => {
   }
   const client = await connect({ namespace: 'tenant-1' });
   t.after(() => client.close());
+  await until('its node has the presence', async () => (await client.who('room:1')).length > 0);
   assert.deepEqual(keysOf(await client.who('room:1')), ['tenant-1']);
   assert.doesNotMatch(inspect(client, { depth: 4 }), /wx_app/);
 });
@@ -207,7 +223,7 @@ test('removed user loses the topic of one tenant', async (t) => {
 test('publish continues after a node is killed', async () => {
   const waxwing = http();
   await waxwing.publish('room:kill', 'before');
-  await cluster.nodes[0].kill();
+  await cluster.nodes[cluster.http.indexOf(waxwing.requests.addresses[0])].kill();
   await until('the others answer', () => waxwing.count('room:kill').then(() => true));
   assert.ok((await http().publish('room:kill', 'after')).id);
 });

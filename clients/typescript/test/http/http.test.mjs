@@ -1,9 +1,11 @@
 // Tests the HTTP client with real nodes.
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
+import { connect as connectHttp2, constants, createServer as createHttp2Server } from 'node:http2';
 import { once } from 'node:events';
 import { after, before, test } from 'node:test';
 import { connect, http, token } from 'waxwing-client';
+import { plainFetch } from '../../dist/esm/node/pinned.js';
 import { startCluster, unusedAddress, until, within } from '../nodes.mjs';
 
 let [plain, secure] = [];
@@ -131,6 +133,41 @@ test('answer of another program is an error', async (t) => {
     const waxwing = http(await serve(t, (_, response) => response.writeHead(status).end(body)));
     await assert.rejects(waxwing.who('x'), { code, message });
     await assert.rejects(waxwing.publish('x', 'x'), { name: 'WaxwingError', message });
+  }
+});
+
+test('only an answer without HTTP repeats a publish', async (t) => {
+  const next = await serve(t, (_, response) => response.end('{"id":"again"}'));
+  for (const [answer, expected] of [
+    ['-ERR unknown command\r\n', 'again'],
+    ['HTTP/1.1 200 OK\r\nconnection: close\r\ntransfer-encoding: chunked\r\n\r\n5\r\n{"id"\r\n', 'outcome_unknown'],
+    ['HTTP/1.1 200 OK\r\nbad header\r\n\r\n', 'outcome_unknown'],
+    ['HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n{"id":"1"}', 'outcome_unknown'],
+  ]) {
+    const first = await serve(t, (request) => request.resume().on('end', () => request.socket.end(answer)));
+    for (const send of [fetch, plainFetch(10)]) {
+      const result = await http(first, next, { fetch: send, timeout: 30 }).publish('x', 'x').catch((error) => error);
+      assert.equal(result.code ?? result.id, expected, answer);
+    }
+  }
+});
+
+test('refused stream is repeated, unlike other resets', async (t) => {
+  const server = createHttp2Server().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const session = connectHttp2(`http://127.0.0.1:${server.address().port}`);
+  t.after(() => (session.destroy(), server.close()));
+  for (const [reset, expected] of [['REFUSED_STREAM', 'again'], ['INTERNAL_ERROR', 'outcome_unknown']]) {
+    server.once('stream', (stream) => stream.on('error', () => {}).close(constants[`NGHTTP2_${reset}`]));
+    // `fetch` uses HTTP/2 only with TLS, and then fails with this cause.
+    const [cause] = await once(session.request({ ':method': 'POST' }), 'error');
+    let tries = 0;
+    const fetch = async () => {
+      if (tries++ === 0) throw new TypeError('fetch failed', { cause });
+      return new globalThis.Response('{"id":"again"}');
+    };
+    const result = await http(plain.http[0], { fetch, timeout: 30 }).publish('x', 'x').catch((error) => error);
+    assert.equal(result.code ?? result.id, expected);
   }
 });
 

@@ -131,3 +131,10 @@ for (const way of ['break', 'early', 'close', 'outside', 'unread']) {
     assert.deepEqual([successor.numbers, successor.gaps], [[7], []]);
   });
 }
+
+test('serve refuses a pattern', LIMIT, async (t) => {
+  const client = await connectTo(t, 0);
+  for (const topic of ['users.*', 'users.?', 'users.[ab]']) {
+    await assert.rejects(client.serve(topic, () => {}), { code: 'invalid', message: /once for each topic/ });
+  }
+});

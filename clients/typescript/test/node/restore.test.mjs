@@ -36,7 +36,7 @@ async function start(t, resumed = true) {
     await turn();
     return sent;
   };
-  return { streams, events, track, cut };
+  return { streams, sent, events, track, cut };
 }
 
 test('held snapshot undoes no join', async (t) => {
@@ -66,5 +66,19 @@ for (const resumed of [true, false]) {
     const { track, cut } = await start(t, resumed);
     await track('ann');
     assert.deepEqual((await cut()).flatMap(Object.keys), [...(resumed ? ['update'] : []), 'track', 'watch']);
+  });
+}
+
+for (const resumed of [true, false]) {
+  test(`only repeated track restores in a ${resumed ? 'resumed' : 'new'} session`, async (t) => {
+    const { sent, track, cut } = await start(t, resumed);
+    const ann = await track('ann');
+    assert.ok(!sent[0].track.restores);
+    await cut();
+    await track('bob');
+    await ann.end();
+    const marks = sent.flatMap((it) => it.track ?? it.update ?? []).map(({ restores }) => Boolean(restores));
+    assert.deepEqual(marks, [...(resumed ? [false] : []), true, false]);
+    assert.equal(sent.at(-1).untrack.key, 'ann');
   });
 }
