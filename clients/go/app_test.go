@@ -92,3 +92,18 @@ func TestVerifyAcceptsOnlyFreshCallsOfNodes(t *testing.T) {
 	header.Set("Webhook-Signature", "v1,other v1,"+base64.StdEncoding.EncodeToString(old))
 	c.equal(strings.Contains(fmt.Sprint(c.app.Verify(header, body)), "too old"), true)
 }
+
+func TestOnlyAddressesOfAppAreShuffled(t *testing.T) {
+	c, nodes := &cluster{T: t}, []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
+	app := &App{nodes: clone(nodes)}
+	for wanted, given := range map[int][]string{3: nil, 1: nodes} {
+		firsts := map[string]bool{}
+		for i := 0; i < 200; i++ {
+			options := Options{App: app, Key: "key", Nodes: given}
+			c.ok(options.complete()) // It opens no connection.
+			firsts[options.Nodes[0]] = true
+		}
+		c.equal(len(firsts), wanted)
+	}
+	c.equal(app.nodes, nodes)
+}

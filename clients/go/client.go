@@ -53,11 +53,11 @@ func Connect(ctx context.Context, options Options) (*Client, error) {
 	c := &Client{options: options, topics: newTopics(), presences: newPresences()}
 	c.services, c.calls.streams = map[*Service]bool{}, map[*stream]bool{}
 	c.losses = losses{flushes: map[*error]bool{}, warned: map[string]time.Time{}}
-	c.random = rand.New(rand.NewSource(time.Now().UnixNano()))
+	c.random = newRandom()
 	c.life, c.end = context.WithCancel(context.Background())
 	ctx, leave := c.enter(ctx)
 	defer leave()
-	first, err := c.tryNodes(ctx, options.Nodes, &c.isClosed, func(s *stream) error {
+	first, err := c.tryNodes(ctx, options.Nodes, nil, &c.isClosed, func(s *stream) error {
 		return c.attach(ctx, s, nil)
 	})
 	if err != nil {
@@ -255,18 +255,19 @@ func (c *Client) withKey(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, headers)
 }
 
-// candidates returns all known addresses: that of the session first, and that of old last.
+// candidates returns all known addresses. Those in the GoAway of old come first, then that of the
+// session. That of old is the last.
 func (c *Client) candidates(old *stream) (addresses []string) {
-	known := clone(c.endpoints)
-	c.random.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
+	known := shuffled(c.random, c.endpoints)
 	if s := c.session.sender; s.isOpen() && !s.mustLeave {
 		known = append([]string{s.address}, known...)
 	}
 	var last []string
+	if old != nil {
+		known, last = append(shuffled(c.random, old.goAway.GetEndpoints()), known...), []string{old.address}
+	}
 	for _, address := range append(known, c.options.Nodes...) {
-		if old != nil && address == old.address {
-			last = []string{address}
-		} else if !has(addresses, address) {
+		if !has(addresses, address) && !has(last, address) {
 			addresses = append(addresses, address)
 		}
 	}
@@ -291,7 +292,7 @@ func (c *Client) reconnect(old *stream, stop *bool, greet greeter) *stream {
 	})
 	defer func() { isDone = true; warning.Stop() }()
 	for pause := 100 * time.Millisecond; !*stop && !c.isClosed; {
-		s, err := c.tryNodes(c.life, c.candidates(old), stop, greet)
+		s, err := c.tryNodes(c.life, c.candidates(old), old, stop, greet)
 		if c.failure = err; err == nil {
 			if hasWarned {
 				c.warn("connected again")

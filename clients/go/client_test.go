@@ -215,3 +215,31 @@ func TestQueryWithInvalidTextFailsWithoutRetry(t *testing.T) {
 	_, err = room.Next(c.ctx)
 	c.is(err, ErrInvalid)
 }
+
+func TestEachSubscriptionReceivesLatestValueOnce(t *testing.T) {
+	c := newClusterWith(t, 1, `[[app]]
+name = "plant"
+rule = [{pattern = "pump:*", latest = true}, {pattern = "log:*", latest = true, history = "100 5m"}]`)
+	client := c.connect(0)
+	for name, prepare := range map[string]func(topic string){
+		"second": func(topic string) { c.expect(c.subscribe(client, topic), "value") },
+		"repeated": func(topic string) {
+			first := c.subscribe(client, topic)
+			c.expect(first, "value")
+			first.Close()
+		},
+		"covered": func(topic string) {
+			_, err := client.SubscribeWith(c.ctx, SubscribeOptions{Patterns: []string{topic + "*"}})
+			c.ok(err)
+		},
+	} {
+		for _, topic := range []string{"pump:" + name, "log:" + name} {
+			c.Log(topic)
+			c.publish(client, topic, "old", "value")
+			prepare(topic)
+			sub := c.subscribe(client, topic)
+			c.publish(client, topic, "next", "end")
+			c.expect(sub, "value", "next", "end")
+		}
+	}
+}

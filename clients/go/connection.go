@@ -10,7 +10,7 @@ type ConnectionChange string
 const (
 	Disconnected ConnectionChange = "disconnected" // the client tries all nodes, and calls wait
 	Reconnected  ConnectionChange = "reconnected"  // follows Disconnected
-	Moved        ConnectionChange = "moved"        // after a drain or a proxy's GOAWAY, without a break
+	Moved        ConnectionChange = "moved"        // without a break: a drain, a rebalance or a proxy's GOAWAY
 )
 
 // ConnectionEvent is the argument of Options.OnConnection.

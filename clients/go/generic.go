@@ -2,7 +2,11 @@
 
 package waxwing
 
-import "sort"
+import (
+	"hash/maphash"
+	"math/rand"
+	"sort"
+)
 
 // either returns value, or fallback if value is zero.
 func either[T comparable](value, fallback T) T {
@@ -30,6 +34,15 @@ func has[T comparable](items []T, wanted T) bool {
 }
 
 func clone[T any](items []T) []T { return append([]T(nil), items...) }
+
+// newRandom returns a generator with a random seed. The global one has a fixed seed.
+func newRandom() *rand.Rand { return rand.New(rand.NewSource(int64(new(maphash.Hash).Sum64()))) }
+
+func shuffled[T any](random *rand.Rand, items []T) []T {
+	items = clone(items)
+	random.Shuffle(len(items), func(i, j int) { items[i], items[j] = items[j], items[i] })
+	return items
+}
 
 // shift removes the first item, and releases its memory.
 func shift[T any](items *[]T) (first T) {

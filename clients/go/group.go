@@ -69,7 +69,7 @@ func (c *Client) joinGroup(ctx context.Context, group string, o GroupOptions) (*
 		names: &pb.SubscribeRequest{Topics: clone(o.Topics), Patterns: clone(o.Patterns)},
 	}
 	for ; ; c.pause() {
-		first, err := c.tryNodes(ctx, c.candidates(nil), &c.isClosed, func(s *stream) error {
+		first, err := c.tryNodes(ctx, c.candidates(nil), nil, &c.isClosed, func(s *stream) error {
 			return m.join(ctx, s, nil)
 		})
 		if err == nil {
@@ -186,7 +186,7 @@ func (m *Member) subscribe(ctx context.Context, s *stream) error {
 	return refusedTopic(reply)
 }
 
-// keep replaces the stream when it breaks or its node drains, until the member leaves.
+// keep replaces the stream when it breaks or receives a GoAway, until the member leaves.
 func (m *Member) keep(current *stream) {
 	c := m.client
 	defer m.end(ErrClosed)

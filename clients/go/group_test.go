@@ -160,3 +160,17 @@ func TestHandlerEndsItsServiceAndStillReplies(t *testing.T) {
 		c.ok(client.Close())
 	}
 }
+
+func TestServeRefusesPatternAsTopic(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	handler := func(context.Context, Message) ([]byte, error) { return nil, nil }
+	for _, topic := range []string{"users.*", "users.?", "users.[ab]"} {
+		_, err := client.Serve(c.ctx, topic, handler)
+		c.is(err, ErrInvalid)
+		_, err = client.ServeWith(c.ctx, ServeOptions{Patterns: []string{Literal(topic)}}, handler)
+		c.ok(err)
+		_, err = client.Request(c.ctx, topic, nil)
+		c.ok(err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -18,7 +19,10 @@ import (
 type Options struct {
 	// App replaces WAXWING_APP.
 	App *App
-	// Nodes are gRPC addresses. Default: WAXWING_NODES, those of the app, or 127.0.0.1:7400.
+	// Name names this program in `waxwing sessions list`. Default: PROGRAM@HOST.
+	Name string
+	// Nodes are gRPC addresses, which the client tries in order. Default: WAXWING_NODES, those of
+	// the app in a random order, or 127.0.0.1:7400.
 	Nodes []string
 	// Key is a key or token. Default: WAXWING_KEY, WAXWING_KEY_FILE, or the app's key.
 	Key       string
@@ -67,6 +71,7 @@ func (o *Options) complete() (err error) {
 	if o.Logf == nil {
 		o.Logf = log.Printf
 	}
+	o.Name = strings.ToValidUTF8(either(o.Name, defaultName()), "?")
 	if o.Nodes = clone(o.Nodes); len(o.Nodes) == 0 {
 		nodes := either(os.Getenv("WAXWING_NODES"), os.Getenv("WAXWING_NODE"))
 		o.Nodes = strings.Fields(strings.ReplaceAll(nodes, ",", " "))
@@ -108,6 +113,19 @@ func (o *Options) complete() (err error) {
 	return nil
 }
 
+// defaultName returns PROGRAM@HOST, without the parts that are unknown.
+func defaultName() string {
+	var parts []string
+	if len(os.Args) > 0 && os.Args[0] != "" {
+		program := filepath.Base(os.Args[0])
+		parts = append(parts, strings.TrimSuffix(program, filepath.Ext(program)))
+	}
+	if host, _ := os.Hostname(); host != "" {
+		parts = append(parts, host)
+	}
+	return strings.Join(parts, "@")
+}
+
 func (o *Options) useApp(app *App) error {
 	hasNodes, hasKey := len(o.Nodes) > 0, o.Key != ""
 	if len(app.nodes) == 0 && !(hasNodes && hasKey) {
@@ -127,7 +145,7 @@ func (o *Options) useApp(app *App) error {
 		}
 	}
 	if !hasNodes {
-		o.Nodes = app.nodes
+		o.Nodes = shuffled(newRandom(), app.nodes)
 	}
 	if !hasKey {
 		o.Key = app.key()

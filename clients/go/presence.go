@@ -1,5 +1,5 @@
 // The presences of the session. A resumed session only updates them. Otherwise it would take back a
-// presence that another session has taken over.
+// presence that another session has taken over. A track with Restores waits on the node in that case.
 
 package waxwing
 
@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"waxwing.invalid/waxwing/internal/pb"
@@ -209,7 +210,9 @@ func (c *Client) restoreWatches(s *stream) {
 
 func (c *Client) restorePresence(s *stream, name presenceName, isUpdate bool) {
 	track := c.presences.tracked[name]
-	r := s.restore(trackRequest(track, isUpdate), func(reply *pb.Reply) {
+	repeated := proto.Clone(track).(*pb.TrackRequest)
+	repeated.Restores = !isUpdate
+	r := s.restore(trackRequest(repeated, isUpdate), func(reply *pb.Reply) {
 		switch code := reply.Error.GetCode(); {
 		case code == "" || code == "older_revision" || c.presences.tracked[name] != track:
 		case code == "not_tracked" && isUpdate:

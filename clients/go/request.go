@@ -124,12 +124,22 @@ type Service struct {
 }
 
 // Serve answers the requests of a topic until Drain or Close. It returns when requests can arrive.
+// It refuses a topic with *, ? or [. ServeWith takes patterns.
 func (c *Client) Serve(ctx context.Context, topic string, handler Handler) (*Service, error) {
 	return c.ServeWith(ctx, ServeOptions{Topics: []string{topic}}, handler)
 }
 
 // ServeWith is Serve with options.
 func (c *Client) ServeWith(ctx context.Context, o ServeOptions, handler Handler) (*Service, error) {
+	for _, topic := range o.Topics {
+		if strings.ContainsAny(topic, "*?[") {
+			return nil, &Error{
+				Code:    ErrInvalid.Code,
+				Message: fmt.Sprintf("the topic %q looks like a pattern", topic),
+				Hint:    "pass it in Patterns of ServeWith; use Literal there for exactly this name",
+			}
+		}
+	}
 	ctx, leave := c.enter(ctx)
 	defer leave()
 	group := GroupOptions{o.Topics, o.Patterns, either(o.Concurrency, 64)}

@@ -19,6 +19,10 @@ const (
 	repeatMax   = 20 * time.Second // the longest one of a repeat
 	// A move can wait longer for the old node than the new one waits for the hello.
 	lateHello = "no_hello"
+	// After a GoAway with this reason, a round tries only the target at first. The old node serves
+	// the client meanwhile.
+	rebalance = "rebalance"
+	headStart = 2 * time.Second
 )
 
 // greeter opens a session on a stream that has reached a node or has ended.
@@ -29,16 +33,20 @@ type round struct {
 	tries              []*stream
 	repeats            int
 	nextAt             time.Time
+	step               time.Duration // from the next first try to the one after it
 	failures           map[string]error
 	hasAnswer          map[string]bool
 }
 
 // tryNodes returns the first stream that greet accepts, or ErrClosed when stop becomes true. Other
-// errors have the code of a refusal, if any.
+// errors have the code of a refusal, if any. The new stream replaces old, which can be nil.
 func (c *Client) tryNodes(
-	ctx context.Context, addresses []string, stop *bool, greet greeter,
+	ctx context.Context, addresses []string, old *stream, stop *bool, greet greeter,
 ) (*stream, error) {
-	r := &round{addresses: addresses, untried: addresses}
+	r := &round{addresses: addresses, untried: addresses, step: nextAddress}
+	if old.isOpen() && old.goAway.GetReason() == rebalance {
+		r.step = headStart
+	}
 	r.failures, r.hasAnswer = map[string]error{}, map[string]bool{}
 	defer func() {
 		for _, s := range r.tries {
@@ -100,7 +108,7 @@ func (r *round) next() (address string, repeat int) {
 		r.repeats++
 	}
 	if r.nextAt = time.Now().Add(nextRepeat); len(r.untried) > 0 {
-		r.nextAt = time.Now().Add(nextAddress)
+		r.nextAt, r.step = time.Now().Add(r.step), nextAddress
 	}
 	return address, repeat
 }

@@ -47,7 +47,11 @@ func (c script) answer(s *stream, refusal *pb.Error) (kinds []string) {
 		c.ok(proto.Unmarshal(r.frame, frame))
 		message := frame.Requests[0].ProtoReflect()
 		kind := message.WhichOneof(message.Descriptor().Oneofs().ByName("kind"))
-		kinds = append(kinds, string(kind.Name()))
+		name, request := string(kind.Name()), frame.Requests[0]
+		if request.GetTrack().GetRestores() || request.GetUpdate().GetRestores() {
+			name = "restore"
+		}
+		kinds = append(kinds, name)
 		s.onReply(&pb.Reply{Id: r.id, Error: refusal})
 	}
 	return kinds
@@ -90,7 +94,7 @@ func TestSessionRepeatsAnsweredUntracks(t *testing.T) {
 	c.equal(c.answer(c.resume(), nil), []string{"untrack", "update"})
 	s.welcome.Resumed = false
 	c.client.restorePresences(s)
-	c.equal(c.answer(s, nil), []string{"untrack", "track", "watch"})
+	c.equal(c.answer(s, nil), []string{"untrack", "restore", "watch"})
 }
 
 func TestOnlyLastUntracksAreKept(t *testing.T) {
@@ -105,7 +109,21 @@ func TestWatchesFollowRestoredPresences(t *testing.T) {
 	c := newScript(t, "ann", "bob")
 	s := c.resume()
 	c.equal(c.answer(s, &pb.Error{Code: "not_tracked"}), []string{"update", "update"})
-	c.equal(c.answer(s, nil), []string{"track", "track", "watch"})
+	c.equal(c.answer(s, nil), []string{"restore", "restore", "watch"})
+}
+
+func TestPendingTrackDoesNotRestore(t *testing.T) {
+	c := newScript(t)
+	c.client.options.Timeout, c.watch.isAccepted = time.Minute, false
+	s, results := c.resume(), make(chan error, 1)
+	go func() { _, err := c.client.Track(c.client.life, "room", TrackOptions{Key: "ann"}); results <- err }()
+	isQueued := func() bool { return len(s.queue) > 0 }
+	c.ok(c.client.wait(c.client.life, &s.writable, isQueued))
+	s.finish(ErrNoNode)
+	s = c.resume()
+	c.ok(c.client.wait(c.client.life, &s.writable, isQueued))
+	c.equal(c.answer(s, nil), []string{"track"})
+	c.client.unlocked(func() { c.ok(<-results) })
 }
 
 func TestWatchOfJoinWaitsForRestoredPresences(t *testing.T) {

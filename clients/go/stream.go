@@ -52,6 +52,7 @@ type stream struct {
 	receive      func(*pb.Event)
 	receiveBatch func(batch) // must not keep the slice of messages
 	welcome      *pb.Welcome
+	goAway       *pb.GoAway
 	frameMax     int
 	liveness
 
@@ -79,7 +80,7 @@ type stream struct {
 
 	isReached    bool // a node has started its response, which it does before the hello
 	followsProxy bool
-	mustLeave    bool // the node drains, a proxy closes the connection, or the stream has ended
+	mustLeave    bool // the node or a proxy has sent a GoAway, or the stream has ended
 	hasBye       bool
 	isEnded      bool
 	failure      error // nil after the end: the node has sent all that it had
@@ -151,7 +152,7 @@ func (s *stream) openPlain(ctx context.Context, old *stream) error {
 
 // hello waits for the welcome, and ends the stream if none arrives.
 func (s *stream) hello(ctx context.Context, hello *pb.Hello) error {
-	hello.Client = clientName
+	hello.Client, hello.Name, hello.CanMove = clientName, s.client.options.Name, true
 	r := s.ask(&pb.Request{Kind: &pb.Request_Hello{Hello: hello}}, func(reply *pb.Reply) {
 		if reply.Error != nil {
 			s.finish(refused(reply.Error))
@@ -515,8 +516,10 @@ func (s *stream) onEvent(event *pb.Event) {
 		s.followsProxy = !s.socket.hasGoAway.Load()
 		c.changed.notify()
 	case *pb.Event_GoAway:
-		if s.mustLeave = true; len(kind.GoAway.Endpoints) > 0 {
-			c.endpoints = kind.GoAway.Endpoints
+		s.mustLeave, s.goAway = true, kind.GoAway
+		// A drain lists all other nodes, and a rebalance only its target.
+		if s.goAway.Reason != rebalance && len(s.goAway.Endpoints) > 0 {
+			c.endpoints = s.goAway.Endpoints
 		}
 		c.changed.notify()
 	case *pb.Event_Endpoints:

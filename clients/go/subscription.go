@@ -112,6 +112,12 @@ func (sub *Subscription) accept(s *stream, reply *pb.Reply) {
 		}
 		it, begin, isNew := sub.interests[i], result.Position, !sub.interests[i].isAccepted
 		it.isAccepted = true
+		// The node sends neither a position nor the value if the session has the topic. After an
+		// earlier subscription, the client can drop the value as a duplicate.
+		if result.Latest && sub.behind[it.name] == "" && (begin == "" || sub.client.topics.hasSeen(it.name)) {
+			sub.behind[it.name] = "latest"
+			delete(sub.positions, it.name)
+		}
 		s.inOrder(func() {
 			if isNew {
 				it.position = it.position.replaced(begin)

@@ -210,6 +210,10 @@ func (t *topics) receive(b batch) {
 	}
 }
 
+func (t *topics) hasSeen(topic string) bool {
+	return t.seen[topic] != nil || t.seenBefore[topic] != nil
+}
+
 // subscriptions returns the receivers of a topic. With orPattern, a pattern also stands for itself.
 // The caller must not change the result.
 func (t *topics) subscriptions(name string, orPattern bool) map[*Subscription]bool {
