@@ -116,6 +116,28 @@ function many(second) {
 
 const HOSTILE = [`<b onclick="alert(1)">bold</b><img src=x onerror=alert(1)>`, "مرحبا بالعالم 42", "n".repeat(200), "` `` \u202e evil"];
 
+const server = (name, change) =>
+  ({ namespace: "default", name, program: "waxwing-python/0.3.0", nodes: ["a"], sessions: 1, groups: [], users: 0, ...change });
+
+// Two application servers, both on node a.
+function servers(second) {
+  const all = well(second);
+  return {
+    ...all, now: { ...all.now, users: 100 }, server_users: 20, cut: [],
+    servers: [server("gateway@web-1", { users: 20, sessions: 2 }), server("billing@web-3", { namespace: "shop", groups: ["billing"] })],
+    problems: [problem("load_uneven", "info", "a has most of the gRPC sessions", "run: `waxwing rebalance`", 90, ["a"])],
+  };
+}
+
+// Each list has more rows than the document.
+function cut(second) {
+  const all = dead(second);
+  return {
+    ...all, servers: [server("gateway@web-1")], groups: [], cut: ["problems", "slow", "groups", "topics", "handlers", "servers"],
+    topics: Array.from({ length: 20 }, (_, at) => ({ ...all.topics[0], topic: `room:${at}` })),
+  };
+}
+
 // Names that users have chosen.
 function names(second) {
   const all = dead(second);
@@ -124,6 +146,7 @@ function names(second) {
     slow: HOSTILE.map((user, at) => ({ ...all.slow[0], session: `${at}`.repeat(32), user, program: HOSTILE[(at + 1) % 4] })),
     topics: HOSTILE.map((topic, at) => ({ namespace: `team-${at}`, topic, published: 9 - at, subscriptions: at })),
     handlers: [{ ...all.handlers[0], state: "down", failure: HOSTILE[0] }],
+    servers: HOSTILE.map(name => server(name, { program: name, groups: HOSTILE })),
   };
 }
 
@@ -139,7 +162,7 @@ function quiet(second) {
 
 const jobs = second => ({ ...well(second), has_database: true });
 
-export const SCENES = { well, quiet, dead, crowd, namespace, many, names, jobs };
+export const SCENES = { well, quiet, dead, crowd, namespace, many, names, jobs, servers, cut };
 
 // The answer of /status/jobs, after an operator has retried the jobs with these ids.
 export function jobsOverview(retried) {
@@ -200,6 +223,15 @@ export function answer({ about, topic }, followed) {
     kind: "user", client: about, topic, others: [], clients: [], total: 0, refused: [], ended: [], silent: [],
     topics: topic ? [facts("a", 140), facts("b", 72), facts("c", 0)] : [], messages: isFollowed ? [0, 1, 2, 3, 4].map(message) : [],
   };
+  // alice is only a presence, which the gateway tracks.
+  if (["gateway@web-1", "alice"].includes(about)) {
+    const gateway = {
+      ...who("", { front: "grpc", program: "waxwing-python/0.3.0", key: "k1" }), name: "gateway@web-1", group: "chat", users: 20, is_connected: true,
+      since_s: 60, waiting_bytes: 0, waiting_max: 1 << 20, dropped: 0, topics: [], patterns: [], subscriptions: 0, access: null,
+    };
+    return { ...base, kind: about === "alice" ? "user" : "server", clients: [gateway], total: 1, cut: [],
+      cause: { code: "all_well", level: "ok", text: `${about} is connected.`, next_step: "" } };
+  }
   if (!["42", ...HOSTILE].includes(about)) {
     const cause = { code: "not_connected", level: "warning", text: `No node knows ${about}.`,
       next_step: "Compare the name with the user that its token names." };

@@ -34,7 +34,7 @@ function page() {
   return { html, policy };
 }
 
-class Failure extends Error {
+export class Failure extends Error {
   constructor(status, code, message, hint = "") {
     super(message);
     Object.assign(this, { status, code, hint });
@@ -74,6 +74,9 @@ class Mock {
   isDatabaseDown = false;
   // Whether all streams are silent, as if the node hung.
   isSilent = false;
+  // For routes such as `GET status/jobs`: a function that receives the usual answer and the query or
+  // body, and returns another answer. It may throw a `Failure`.
+  changes = {};
   // The documents of each path.
   scenes = { ...SCENES, key: SCENES.well, single: SCENES.crowd };
 
@@ -81,7 +84,10 @@ class Mock {
     const url = new URL(request.url, "http://127.0.0.1");
     const [, scene, ...path] = url.pathname.split("/");
     if (!(scene in this.scenes)) throw new Failure(404, "not_found", "this path does not exist");
-    const json = document => response.writeHead(200, { "content-type": "application/json", "cache-control": "no-store" }).end(JSON.stringify(document));
+    const json = async (usual, asked = Object.fromEntries(url.searchParams)) => {
+      const document = await this.changes[route]?.(usual, asked) ?? usual;
+      response.writeHead(200, { "content-type": "application/json", "cache-control": "no-store" }).end(JSON.stringify(document));
+    };
     const values = names => only(names, Object.fromEntries(url.searchParams));
     const route = `${request.method} ${path.join("/")}`;
     if (route === "GET ") {
@@ -93,45 +99,49 @@ class Mock {
     const isDeveloper = request.headers["waxwing-dev-token"] === DEV_TOKEN;
     if (!isDeveloper) authenticate(scene, request.headers);
     const document = isDeveloper && ofDeveloper(scene)[route === "GET status/dev" ? "directory" : path.at(-1)];
-    if (document) json(document);
-    else if (isDeveloper && route === "POST v1/publish") json({ results: [{ id: "m9" }] });
-    else if (route === "GET status/cluster") {
+    if (document) await json(document);
+    else if (isDeveloper && route === "POST v1/publish") {
+      const [{ event }] = JSON.parse((await request.toArray()).join(""));
+      if (event.startsWith("phx_")) throw new Failure(400, "event_reserved", `the event \`${event}\` belongs to the protocol`, "choose another name");
+      // The only subscription is the follower of the page.
+      await json({ results: [{ id: "m9", subscriptions: 1 }] });
+    } else if (route === "GET status/cluster") {
       const { namespace } = values(["namespace"]);
       if (!/^[\w.-]*$/.test(namespace)) throw new Failure(400, "bad_namespace", "this is no name of a namespace");
-      this.stream(scene, request, response, json);
-    } else if (route === "GET status/why") json(answer(values(["about", "topic", "namespace"]), this.followed));
+      await this.stream(scene, request, response, json);
+    } else if (route === "GET status/why") await json(answer(values(["about", "topic", "namespace"]), this.followed));
     else if (route === "POST status/follow") {
       this.requests.push({ route, ...await body(request, ["namespace", "topic"]) });
       this.followed = Date.now() + 300_000;
-      json({});
+      await json({});
     } else if (route === "POST status/test") {
       this.requests.push({ route, namespace: request.headers["waxwing-namespace"], ...await body(request, ["topic"]) });
-      json({ id: "m0", receivers: 212, nodes: [{ name: "a", receivers: 140, took_ms: 0, has_subscribers: true },
+      await json({ id: "m0", receivers: 212, nodes: [{ name: "a", receivers: 140, took_ms: 0, has_subscribers: true },
         { name: "b", receivers: 72, took_ms: 1.2, has_subscribers: true }, { name: "c", receivers: 0, took_ms: null, has_subscribers: false }] });
     } else if (route === "POST status/disconnect") {
       this.requests.push({ route, ...await body(request, ["session"]) });
-      json({});
+      await json({});
     } else if (route === "GET status/jobs") {
       values(["namespace"]);
       if (this.isDatabaseDown) throw new Failure(503, "database_down", "the database does not answer", "start PostgreSQL");
-      json(jobsOverview(this.retried));
+      await json(jobsOverview(this.retried));
     } else if (route === "GET status/jobs/search") {
       const { kind } = values(["namespace", "queue", "kind", "group", "status", "error", "cause", "since", "until", "before_id"]);
-      json({ jobs: jobsOverview(this.retried).failed_jobs.filter(job => !kind || job.kind === kind) });
+      await json({ jobs: jobsOverview(this.retried).failed_jobs.filter(job => !kind || job.kind === kind) });
     } else if (route === "POST status/jobs/change") {
       // Each request changes one job.
       const { filter } = await body(request, ["namespace", "action", "filter"]);
       const job = jobsOverview(this.retried).failed_jobs.find(({ id }) => filter.ids?.includes(id) ?? true);
       if (job) this.retried.push(job.id);
-      json({ count: job ? 1 : 0, locked: 0, rest: job ? filter : null });
+      await json({ count: job ? 1 : 0, locked: 0, rest: job ? filter : null }, filter);
     } else throw new Failure(404, "not_found", "this path does not exist");
   }
 
-  stream(scene, request, response, json) {
+  async stream(scene, request, response, json) {
     const second = () => (Date.now() - this.started) / 1000;
     const document = isFirst => ({ ...this.scenes[scene](second()), past: isFirst && scene !== "namespace" ? past(this.scenes[scene], second()) : [] });
     if (scene === "single" || !request.headers.accept.includes("text/event-stream")) {
-      json(document(true));
+      await json(document(true));
       return;
     }
     response.writeHead(200, { "content-type": "text/event-stream", "cache-control": "no-store" });

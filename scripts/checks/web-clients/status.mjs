@@ -2,7 +2,7 @@
 // Tests of the status page in Chromium, with prepared documents, on three nodes, and in `waxwing dev`.
 // This runs the first part, which needs no node:
 //
-//   scripts/checks/web-clients/status.mjs
+//   scripts/checks/web-clients/status.mjs [PATTERN OF NAMES]
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -16,7 +16,7 @@ import { sign } from "../../../examples/web/token.mjs";
 import { launchChromium } from "../chromium.mjs";
 import { Tests } from "./check.mjs";
 import { PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
-import { DEV_TOKEN, KEYS, startMock } from "./status-mock.mjs";
+import { DEV_TOKEN, Failure, KEYS, startMock } from "./status-mock.mjs";
 
 const DESKTOP = { viewport: { width: 1280, height: 900 } };
 const PHONE = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true };
@@ -38,6 +38,7 @@ export async function testStatus(tests, cluster, folder) {
   const mock = await startMock();
   try {
     await testPage(tests, mock, open);
+    await testAnswers(tests, mock, open);
     if (cluster) {
       await testNodes(tests, cluster, open, folder);
       for (const hasFile of [false, true]) await testDev(tests, cluster.nodes[0].program, open, folder, hasFile);
@@ -61,7 +62,7 @@ async function testPage(tests, mock, open) {
   const run = (name, test) => tests.run(`status page: ${name}`, test);
 
   await run("every scene fits into a phone", async () => {
-    for (const scene of ["well", "quiet", "dead", "crowd", "namespace", "many", "names", "single"]) {
+    for (const scene of ["well", "quiet", "dead", "crowd", "namespace", "many", "names", "single", "servers", "cut"]) {
       const page = await open(`${mock.url}${scene}/#why=42&topic=room:7&dev=${DEV_TOKEN}&open=board:1`, PHONE);
       await page.locator("#messages li").first().waitFor();
       await page.locator("#figures").waitFor();
@@ -164,7 +165,10 @@ async function testPage(tests, mock, open) {
     await press("Tab", "#about");
     await page.keyboard.type("42 room:7");
     await page.keyboard.press("Enter");
-    await page.locator("#answer .sentence", { hasText: "room:7" }).first().waitFor();
+    await page.locator("#answer a", { hasText: "Ask about the client 42 and the topic room:7" }).waitFor();
+    await press("Tab", "#answer .other a");
+    await page.keyboard.press("Enter");
+    await page.locator("#answer .sentence", { hasText: "42 is connected" }).waitFor();
     await press("Tab", "[data-do=test]");
     await page.keyboard.press("Enter");
     await page.locator("#result", { hasText: "212 subscriptions" }).waitFor();
@@ -231,6 +235,219 @@ async function testPage(tests, mock, open) {
       mock.isSilent = false;
     }
     await headline(page, "All well");
+  });
+}
+
+// Tests in which the mock changes its answers. Each scene is below a prefix, as behind the balancer of `waxwing dev`.
+async function testAnswers(tests, mock, open) {
+  let page;
+  const run = async (name, address, changes, test) => {
+    await tests.run(`status page: ${name}`, async () => {
+      Object.assign(mock, { changes, retried: [], isDatabaseDown: false });
+      page = await open(mock.url + address);
+      await test();
+    });
+    await page?.context().close();
+    mock.changes = {};
+  };
+  const shows = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
+  const button = name => page.getByRole("button", { name, exact: true });
+  const enter = async (selector, text) => {
+    await page.locator(selector).fill(text);
+    await page.keyboard.press("Enter");
+  };
+  const [DEV, MESSAGES, HISTORY] = [`well/#dev=${DEV_TOKEN}`, "GET status/dev/messages", "GET v1/topics/board%3A1/history"];
+  const BOARD = `${DEV}&open=board:1`;
+  const message = payload => ({ id: payload, time: new Date().toISOString(), event: "chat", payload });
+  const times = (count, make) => Array.from({ length: count }, (_, at) => make(at));
+
+  await run("a double click retries one job", "jobs/", {}, async () => {
+    await button("Search").click();
+    await button("Retry job 812").click();
+    await button("Retry job 812").waitFor({ state: "detached" });
+    // The next job has moved below the pointer.
+    await button("Retry job 790").hover();
+    await page.mouse.down({ clickCount: 2 });
+    await page.mouse.up({ clickCount: 2 });
+    // A later request shows that the mock has received the earlier ones.
+    await Promise.all([page.waitForResponse(/jobs\/search/), button("Search").click()]);
+    assert.deepEqual(mock.retried, [812]);
+  });
+
+  await run("a button does not pass its focus to the next job", "jobs/", {}, async () => {
+    await button("Show failures like job 812").focus();
+    mock.retried = [812];
+    await button("Show failures like job 812").waitFor({ state: "detached" });
+    assert.equal(await page.locator("#jobs button:focus").count(), 0);
+  });
+
+  const ready = ({ jobs }) => ({ jobs: jobs.map(job => ({ ...job, status: "ready" })) });
+  await run("cancelling a changed job names the reason", "jobs/", { "GET status/jobs/search": ready }, async () => {
+    await button("Search").click();
+    await button("Cancel job 812").waitFor();
+    mock.retried = [812];
+    await button("Cancel job 812").click();
+    await shows("#retried", "Job 812 is no longer ready");
+  });
+
+  const filters = [];
+  const record = (_, filter) => void filters.push(filter);
+  await run("a search includes its last day and ignores spaces", "jobs/", { "GET status/jobs/search": record, "POST status/jobs/change": record }, async () => {
+    await (await page.context().newCDPSession(page)).send("Emulation.setTimezoneOverride", { timezoneId: "America/Los_Angeles" });
+    await page.locator("#job-queue").fill("mail ");
+    await page.locator("#job-since").fill("2027-01-31");
+    await enter("#job-until", " 2027-01-31");
+    await button("Retry all jobs that match").click();
+    await shows("#retried", "Retried 2 jobs");
+    const expected = { status: "failed", queue: "mail", since: "2027-01-31T08:00:00.000Z", until: "2027-02-01T08:00:00.000Z" };
+    assert.deepEqual(filters.slice(0, 2), [expected, expected]);
+    await enter("#job-until", "2027-02-30");
+    await until("the node judges an invalid date", () => filters.at(-1).until === "2027-02-30");
+  });
+
+  await run("an unknown name keeps its space", "well/", {}, async () => {
+    await enter("#about", "Robin 99");
+    await shows("#answer .cause", "No node knows Robin 99.");
+    assert.equal(await page.locator("#topic").inputValue(), "");
+  });
+
+  await run("a key with foreign letters brings the form back", "key/#why=42", {}, async () => {
+    await enter("#key", "wx_ключ");
+    await headline(page, "a character that no key has");
+    await page.reload();
+    await enter("#key", KEYS.observer);
+    await headline(page, "All well");
+  });
+
+  const unused = answer => ({ ...answer, topics: answer.topics.map(row => ({ ...row, subscriptions: 0 })) });
+  await run("another topic opens in its namespace, and a send counts", DEV, {}, async () => {
+    await shows("#topic-list a", "orders");
+    await enter("#other", "orders");
+    await shows("#about-topic h3", "namespace tenant-7");
+    await enter("#event", "hello");
+    await shows("#sent", "The topic has 212 subscriptions");
+    mock.changes["GET status/why"] = unused;
+    await enter("#other", "unlisted");
+    await shows("#about-topic h3", "namespace default");
+    await enter("#event", "hello");
+    await shows("#sent", "no client subscribes to this topic in the namespace default");
+    await page.evaluate(() => { location.hash = "open=orders"; });
+    await shows("#about-topic a", "tenant-7");
+    await page.evaluate(() => { location.hash = "open=orders&in=ключ"; });
+    await shows("#about-topic .failure", "a character that no namespace has");
+  });
+
+  await run("a reserved event shows the refusal", BOARD, {}, async () => {
+    await enter("#event", "phx_close");
+    await shows("#sent", "the event phx_close belongs to the protocol choose another name");
+  });
+
+  await run("a topic reads history again after a restart", BOARD, {}, async () => {
+    await shows("#about-topic", "with history");
+    mock.changes[MESSAGES] = () => { throw new Failure(503, "no_node", "no node runs"); };
+    await shows("#about-topic .failure", "no node runs");
+    mock.changes = { [MESSAGES]: () => ({ messages: [] }), [HISTORY]: () => ({ messages: [message("meanwhile")] }) };
+    await shows("#messages pre", "meanwhile");
+    await shows("#messages pre", "Yes, have a look.");
+    await shows("#messages .note", "may have missed messages");
+  });
+
+  const noHistory = () => { throw new Failure(400, "no_history", "this topic has no history"); };
+  const from = (follower, more, ...payloads) => () => ({ follower, more, messages: payloads.map(message) });
+  await run("a topic notes the time that no node followed", BOARD, { [HISTORY]: noHistory, [MESSAGES]: from("a/1", 0, "first") }, async () => {
+    const note = page.locator("#messages .note", { hasText: "may have missed messages" });
+    await shows("#messages pre", "first");
+    assert.equal(await note.count(), 0);
+    mock.changes[MESSAGES] = from("b/1", 0, "third");
+    await note.waitFor();
+    // The first node has followed the topic all the time.
+    mock.changes[MESSAGES] = from("a/1", 0, "first", "second", "third");
+    await note.waitFor({ state: "detached" });
+    assert.equal(await page.locator("#messages li").count(), 3);
+    mock.changes[MESSAGES] = from("a/1", 9, "tenth");
+    await note.waitFor();
+  });
+
+  await run("a hung node gives way to another one", BOARD, {}, async () => {
+    await shows("#about-topic", "with history");
+    const hangOnce = (route, next) => {
+      mock.changes[route] = () => new Promise(() => { mock.changes[route] = next; });
+    };
+    hangOnce(MESSAGES, from("b/1", 0, "from b"));
+    hangOnce("GET status/dev", all => ({ ...all, people: [{ ...all.people[0], user: "carol" }] }));
+    await shows("#messages pre", "from b");
+    await shows("#people", "carol");
+  });
+
+  await run("the stream continues at once on another node", "well/", {}, async () => {
+    // The longest pause after a failure.
+    await page.addInitScript(() => { Math.random = () => 1; });
+    await page.reload();
+    await shows("#scope", "node a");
+    const { well } = mock.scenes;
+    try {
+      const start = Date.now();
+      mock.scenes.well = second => ({ ...well(second), node: "b" });
+      for (const stream of mock.streams) stream.end();
+      await shows("#scope", "node b");
+      assert.ok(Date.now() - start < 5000, "the page has waited so long that it reports a silent node");
+    } finally {
+      mock.scenes.well = well;
+    }
+  });
+
+  await run("application servers are listed and explained", "servers/", {}, async () => {
+    await shows("#servers h2", "Application servers");
+    assert.deepEqual(await page.locator("#servers tbody tr").last().locator("td").allTextContents(),
+      ["billing@web-3 waxwing-python/0.3.0", "shop", "a", "1", "billing", "0"]);
+    assert.equal(await page.locator("#figures .value").first().textContent(), "120");
+    assert.match(await page.locator("#figures .chart").first().getAttribute("aria-label"), /120 to 120/);
+    await shows("#problems code", "waxwing rebalance");
+    assert.equal(await page.locator("#cluster .note", { hasText: /cut|incomplete/ }).count(), 0);
+    await page.locator("#servers a", { hasText: "gateway@web-1" }).click();
+    await shows("#answer h3", "application server");
+    await enter("#about", "alice");
+    await shows("#answer .cause", "alice");
+    const cells = ["Client", "Group", "Users"].map(head => page.locator(`#answer td[data-head=${head}] :is(a, div:not(:has(a)))`).textContent());
+    assert.deepEqual(await Promise.all(cells), ["gateway@web-1", "chat", "20"]);
+  });
+
+  const cutAnswer = answer => ({ ...answer, cut: ["refused", "ended", "messages"], silent: [{ name: "c", reason: "no answer" }] });
+  await run("cut lists of the cluster and of an answer say so", "cut/#why=42&topic=room:7", { "GET status/why": cutAnswer }, async () => {
+    for (const id of ["problems", "slow", "groups", "handlers", "servers"]) await shows(`#${id}`, "This list is cut");
+    await shows("#topics", "This list is cut: it has at least 12 more rows");
+    await shows("#answer p", "At least 212 subscriptions");
+    assert.equal(await page.locator("#answer .note", { hasText: "This list is cut" }).count(), 3);
+  });
+
+  await run("figures without a silent node say so", "crowd/", {}, async () => {
+    for (const id of ["past", "refused", "topics", "quiet"]) await shows(`#${id}`, "May be incomplete: no figures from c.");
+  });
+
+  await run("cut lists of jobs say so", "jobs/", {
+    "GET status/jobs": all => ({ ...all, failed: 10_000, queues: times(200, () => all.queues[0]), errors: times(100, () => all.errors[0]) }),
+    "GET status/jobs/search": ({ jobs }) => ({ jobs: times(20, at => ({ ...jobs[0], id: 900 - at })) }),
+  }, async () => {
+    await shows("#queues", "at least 180 more rows");
+    await shows("#jobs", "at least 80 more rows");
+    await shows("#jobs", "Only the latest 10,000 failed jobs are counted");
+    await button("Search").click();
+    await shows("#found-jobs", "Older ones may match");
+  });
+
+  await run("cut lists of a developer say so", BOARD, {
+    "GET status/dev": all => ({ is_partial: true, people: [], topics: times(15, at => ({ ...all.topics[0], namespace: `t${at}` })) }),
+    [HISTORY]: (_, { since }) => (since === "100"
+      ? { messages: times(60, at => message(`old ${at}`)), more: true, position: "p60", reason: "unavailable" }
+      : { messages: times(40, at => message(`new ${at}`)), more: false }),
+  }, async () => {
+    for (const id of ["topic-list", "people"]) await shows(`#${id}`, "This list may be cut");
+    await shows("#topic-list h3", "15+");
+    await shows("#tenants", "and 3 more");
+    await shows("#about-topic", "at least 0 subscriptions");
+    await shows("#messages pre", "new 39");
+    await shows("#messages", "only the latest 100 messages");
+    await shows("#messages", "History may lack messages: unavailable");
   });
 }
 
@@ -340,6 +557,7 @@ export async function testDev(tests, program, open, folder, hasFile) {
     await page.locator("#payload").fill('{"text": "from the page"}');
     await page.keyboard.press("Enter");
     await page.locator("#messages pre", { hasText: "from the page" }).waitFor();
+    await page.locator("#sent", { hasText: "The topic has 1 subscription." }).waitFor();
     await until("the client has the event", () => received.includes("from the page"));
     await page.screenshot({ path: join(folder, `status-dev${hasFile ? "-file" : ""}.png`), fullPage: true });
 
@@ -356,6 +574,7 @@ export async function testDev(tests, program, open, folder, hasFile) {
 
 if (resolve(process.argv[1] ?? "") === fileURLToPath(import.meta.url)) {
   const tests = new Tests();
-  await testStatus(tests, null);
+  const pattern = new RegExp(process.argv[2] ?? "");
+  await testStatus({ run: (name, ...rest) => pattern.test(name) && tests.run(name, ...rest) }, null);
   process.exit(tests.failed ? 1 : 0);
 }

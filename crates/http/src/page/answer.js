@@ -3,12 +3,13 @@
 const where = who => [named(who.node), who.address && el("small", {}, who.address)];
 
 const person = who => {
-  const best = who.user || who.key || who.session || who.address;
-  const label = named(who.user || who.key || who.address || "a client");
+  const best = who.user || who.name || who.key || who.session || who.address;
+  const label = named(who.user || who.name || who.key || who.address || "a client");
   return [
     best
       ? answerLink({ why: best, topic: whyState.question.topic }, label)
       : label,
+    who.user && who.name && el("small", {}, named(who.name)),
     (who.program || who.front) && el("small", {}, program(who.program || who.front)),
     who.namespace &&
       who.namespace !== (whyState.question.namespace || "default") &&
@@ -24,8 +25,11 @@ function receives({ access }) {
 }
 
 function connections({ clients, total, topic }) {
+  const [hasGroups, hasUsers] = ["group", "users"].map(name => clients.some(client => client[name]));
   const heads = [
     "Client",
+    hasGroups && "Group",
+    hasUsers && "Users",
     "Node",
     "Connected",
     topic && "In this topic",
@@ -42,6 +46,8 @@ function connections({ clients, total, topic }) {
       const others = client.subscriptions - names.length;
       return [
         [person(client), client.session && el("small", { class: "session" }, client.session)],
+        ...(hasGroups ? [client.group ? named(client.group) : ""] : []),
+        ...(hasUsers ? [number(client.users ?? 0)] : []),
         where(client),
         client.is_connected ? `for ${lasting(client.since_s)}` : [sign("warning", false), " no, but it may return"],
         ...(topic ? [receives(client)] : []),
@@ -54,7 +60,7 @@ function connections({ clients, total, topic }) {
             type: "button",
             "data-do": "disconnect",
             "data-session": client.session,
-            "data-client": client.user || client.key || client.address || "this client",
+            "data-client": client.user || client.name || client.key || client.address || "this client",
           },
           "Disconnect",
         ),
@@ -64,7 +70,7 @@ function connections({ clients, total, topic }) {
   );
 }
 
-const refusals = ({ refused }) =>
+const refusals = ({ refused, cut }) =>
   table(
     "Refused requests",
     ["Client", "Request", "Reason", "Times", "Last", "Node"],
@@ -76,9 +82,11 @@ const refusals = ({ refused }) =>
       ago(row.last_s),
       where(row),
     ]),
+    0,
+    cut?.includes("refused"),
   );
 
-const endings = ({ ended }) =>
+const endings = ({ ended, cut }) =>
   table(
     "Ended connections",
     ["Client", "Ended", "Reason", "Lasted for", "Lost messages", "Node"],
@@ -90,9 +98,11 @@ const endings = ({ ended }) =>
       number(row.dropped),
       where(row),
     ]),
+    0,
+    cut?.includes("ended"),
   );
 
-const latestMessages = ({ messages, topics }) =>
+const latestMessages = ({ messages, topics, cut }) =>
   table(
     "Messages",
     ["Sent", "Event", "Size", "Subscriptions", "From node"],
@@ -104,10 +114,11 @@ const latestMessages = ({ messages, topics }) =>
       named(row.node),
     ]),
     topics.reduce((sum, topic) => sum + topic.more_messages, 0),
+    cut?.includes("messages"),
   );
 
 // How many subscriptions the topic has on each node, for each namespace.
-function subscriptions({ topics }) {
+function subscriptions({ topics, silent }) {
   const namespaces = [...new Set(topics.map(topic => topic.namespace))];
   return namespaces.map(namespace => {
     const all = topics.filter(topic => topic.namespace === namespace);
@@ -120,6 +131,7 @@ function subscriptions({ topics }) {
     return el(
       "p",
       {},
+      silent.length > 0 && "At least ",
       plural(total, "subscription"),
       namespaces.length > 1 && [" in the namespace ", named(namespace)],
       nodes.length > 0 && [" (", named(nodes.join(", ")), ")"],
@@ -155,6 +167,14 @@ function buttons({ topic }, left) {
   );
 }
 
+// An operator may have written client and topic into the first field. But a name can have a space, too.
+function splitQuestion({ why = "", topic }, answer) {
+  const words = why.split(/\s+/);
+  if (words.length !== 2 || topic || isKnown(answer)) return null;
+  const link = answerLink({ why: words[0], topic: words[1] }, "Ask about the client ", named(words[0]), " and the topic ", named(words[1]));
+  return el("p", { class: "other" }, link);
+}
+
 function showAnswer() {
   const { question, answer, result } = whyState;
   const hasQuestion = Boolean(question.why || question.topic);
@@ -165,7 +185,7 @@ function showAnswer() {
     show("answer", result ? output : nothing("Asking all nodes…"));
     return;
   }
-  const { cause, others, silent, topic, clients, refused, ended, messages, topics } = answer;
+  const { cause, others, silent, topic, clients, refused, ended, messages, kind, cut = [] } = answer;
   const left = followedFor(answer);
   // A cause can already name a silent node.
   const isNamed = ({ name }) =>
@@ -176,9 +196,10 @@ function showAnswer() {
     finding(left && cause.next_step.endsWith("--follow") ? { ...cause, next_step: "" } : cause, "cause"),
     others.map(other => finding(other, "other")),
     silent.filter(node => !isNamed(node)).map(node => finding({ level: "warning", text: `${node.name} did not answer: ${node.reason}` }, "other")),
+    splitQuestion(question, answer),
     buttons(answer, left),
     output,
-    clients.length > 0 && part("Connections", connections(answer)),
+    clients.length > 0 && part(kind === "server" ? "Connections of the application server" : "Connections", connections(answer)),
     refused.length > 0 && part("Refused requests", refusals(answer)),
     ended.length > 0 && part("Ended connections", endings(answer)),
     topic &&
@@ -188,7 +209,8 @@ function showAnswer() {
           subscriptions(answer),
           messages.length
             ? latestMessages(answer)
-            : nothing(left ? "No message has arrived yet" : "Follow the topic to see when messages arrive"),
+            : leftOut(0, cut.includes("messages")) ||
+              nothing(left ? "No message has arrived yet" : "Follow the topic to see when messages arrive"),
         ],
       ),
   );

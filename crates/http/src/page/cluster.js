@@ -56,9 +56,10 @@ class Order {
       .map(([, row]) => row);
   }
 }
-const orders = { slow: new Order(), topics: new Order(), groups: new Order() };
+const orders = { slow: new Order(), topics: new Order(), groups: new Order(), servers: new Order() };
 
-function figure(label, past, read, format, value, note, marked) {
+function figure(label, past, read, format, value, note, pointer) {
+  const marked = pointer === null ? null : past.near(pointer);
   const all = past.points.map(read);
   const text = `${label} in the last 5 minutes: ${format(Math.min(...all))} to ${format(Math.max(...all))}`;
   return el(
@@ -75,15 +76,23 @@ function figure(label, past, read, format, value, note, marked) {
 const refusalTime = namespace => (namespace ? "recently" : "in the last 5 minutes");
 
 // `pointer` is the position of the pointer on a chart.
-function figures({ now, refused, nodes, namespace }, past, pointer) {
-  const marked = pointer === null ? null : past.near(pointer);
+function figures({ now, refused, nodes, namespace, server_users: ofServers = 0 }, past, pointer) {
   const used = nodes.filter(node => node.connections > 0).length;
   const perSecond = value => `${rate(value)}/s`;
   const refusals = Object.values(refused).reduce((sum, count) => sum + count, 0);
   return el(
     "div",
     { id: "figures" },
-    figure("Users", past, it => it.users, number, number(now.users), "with a token", marked),
+    figure(
+      "Users",
+      // Earlier figures without the users of servers would look like a sudden rise.
+      ofServers ? past.having("server_users") : past,
+      it => it.users + (it.server_users ?? 0),
+      number,
+      number(now.users + ofServers),
+      ofServers ? `${number(now.users)} with a token, ${number(ofServers)} of application servers` : "with a token",
+      pointer,
+    ),
     figure(
       "Connections",
       past,
@@ -91,7 +100,7 @@ function figures({ now, refused, nodes, namespace }, past, pointer) {
       number,
       number(now.connections),
       used ? `on ${plural(used, "node")}` : "on no node",
-      marked,
+      pointer,
     ),
     figure(
       "Messages",
@@ -100,9 +109,9 @@ function figures({ now, refused, nodes, namespace }, past, pointer) {
       perSecond,
       [rate(now.published), el("small", {}, "/s")],
       typeof now.delivered === "number" ? `${perSecond(now.delivered)} delivered` : "published",
-      marked,
+      pointer,
     ),
-    figure("Refused requests", past, it => it.refused, perSecond, number(refusals), refusalTime(namespace), marked),
+    figure("Refused requests", past, it => it.refused, perSecond, number(refusals), refusalTime(namespace), pointer),
   );
 }
 
@@ -162,8 +171,8 @@ function nodesTable(nodes, problems, showsAll) {
 
 const nothing = text => el("p", { class: "note" }, text);
 
-function problemList(problems) {
-  return el(
+function problemList(problems, isCut) {
+  const list = el(
     "ul",
     { class: "problems" },
     problems.map(({ severity, message, hint, since_s, nodes }) =>
@@ -186,12 +195,31 @@ function problemList(problems) {
       ),
     ),
   );
+  return [list, leftOut(0, isCut)];
 }
 
 // A link to the answer about a client or a topic.
 const answerLink = (question, ...text) => el("a", { href: addressWith({ why: "", topic: "", ...question }) }, text);
 
-function slowClients(slow) {
+function serversTable(servers, isCut) {
+  const rows = orders.servers.apply("servers", servers, server => `${server.namespace} ${server.name}`);
+  return table(
+    "Application servers",
+    ["Server", "Namespace", "Nodes", "Sessions", "Groups", "Users"],
+    rows.map(server => [
+      [answerLink({ why: server.name }, named(server.name)), server.program && el("small", {}, " ", program(server.program))],
+      named(server.namespace),
+      nameList(server.nodes),
+      number(server.sessions),
+      server.groups.length > 0 ? nameList(server.groups) : "",
+      number(server.users),
+    ]),
+    0,
+    isCut,
+  );
+}
+
+function slowClients(slow, isCut) {
   const rows = orders.slow.apply("slow", slow, client => client.session).slice(0, ROWS_MAX);
   return table(
     "Slow clients",
@@ -206,10 +234,11 @@ function slowClients(slow) {
       number(client.dropped),
     ]),
     slow.length - rows.length,
+    isCut,
   );
 }
 
-function groupsTable(groups) {
+function groupsTable(groups, isCut) {
   const rows = orders.groups.apply("groups", groups, group => `${group.namespace} ${group.name}`).slice(0, ROWS_MAX);
   const hasOthers = groups.some(group => group.namespace !== groups[0].namespace);
   const oldest = ({ oldest_ms: ms, oldest_topic: topic }) => [`${(ms / 1000).toFixed(1)} s `, el("small", {}, named(topic))];
@@ -223,10 +252,11 @@ function groupsTable(groups) {
       group.waiting > 0 ? oldest(group) : "",
     ]),
     groups.length - rows.length,
+    isCut,
   );
 }
 
-function busyTopics(topics) {
+function busyTopics(topics, isCut) {
   const rows = orders.topics.apply("topics", topics, topic => `${topic.namespace} ${topic.topic}`).slice(0, ROWS_MAX);
   const most = Math.max(...topics.map(topic => topic.published));
   const hasOthers = topics.some(topic => topic.namespace !== topics[0].namespace);
@@ -241,10 +271,12 @@ function busyTopics(topics) {
       bar(topic.published, most, rate(topic.published)),
       number(topic.subscriptions),
     ]),
+    topics.length - rows.length,
+    isCut,
   );
 }
 
-function handlers(all) {
+function handlers(all, isCut) {
   const level = { up: "ok", failing: "warning", down: "error" };
   return table(
     "Handlers",
@@ -260,6 +292,8 @@ function handlers(all) {
       number(handler.waiting),
       `${number(handler.mean_ms)}\u00a0ms`,
     ]),
+    0,
+    isCut,
   );
 }
 
@@ -347,8 +381,13 @@ function otherChecks({ broken_links: links, nodes, leases, history, live, namesp
 // Shows `pageState`. Parts without content share one list. Each part keeps its place in the
 // document, so that the others keep their focus when it comes or goes.
 function showCluster({ latest, past, pointer, showsAllNodes }) {
-  const { nodes, problems, refused, gaps, slow, topics, namespace } = latest;
+  const { nodes, problems, refused, gaps, namespace, cut = [] } = latest;
   const quiet = [];
+  const silent = nodes.filter(node => !node.answers && node.state !== "down").map(node => node.name);
+  const incomplete = () => {
+    const who = silent.length > 4 ? plural(silent.length, "node") : named(silent.join(", "));
+    return silent.length > 0 && nothing(["May be incomplete: no figures from ", who, "."]);
+  };
   const part = (id, title, content, without) => {
     if (!content && without) quiet.push(without);
     return el(
@@ -356,23 +395,30 @@ function showCluster({ latest, past, pointer, showsAllNodes }) {
       { id, class: id === "past" ? null : "card", "aria-labelledby": `${id}-title`, hidden: !content },
       el("h2", { id: `${id}-title` }, title),
       content || null,
+      content && !["nodes", "jobs"].includes(id) && incomplete(),
     );
+  };
+  // The part for the list `id` of the document. An earlier version may lack the list.
+  const listPart = (id, title, make, without) => {
+    const [rows, isCut] = [latest[id] ?? [], cut.includes(id)];
+    return part(id, title, rows.length > 0 ? make(rows, isCut) : leftOut(0, isCut), without);
   };
   const counts = (all, meanings) => Object.keys(all).length > 0 && bars(all, meanings);
   const parts = [
     part("past", "Last 5 minutes", figures(latest, past, pointer)),
     part("nodes", "Nodes", nodesTable(nodes, problems, showsAllNodes)),
-    part("problems", "Problems", problems.length > 0 && problemList(problems), "No problems"),
+    listPart("problems", "Problems", problemList, "No problems"),
+    listPart("servers", "Application servers", serversTable),
     part("jobs", "Jobs", latest.has_database && jobsSection()),
   ];
   const halves = [
     part("refused", "Refused requests", counts(refused, REFUSED), `No refused requests ${refusalTime(namespace)}`),
     part("gaps", "Reports of lost messages", counts(gaps, GAPS), !namespace && "No lost messages in the last 5 minutes"),
     // Nodes sample one of 16 messages, and only while a page is open.
-    part("topics", "Busy topics", topics.length > 0 && busyTopics(topics), "No busy topic in the last 10 seconds"),
-    part("slow", "Slow clients", slow.length > 0 && slowClients(slow), "No slow clients"),
-    part("groups", "Groups", latest.groups?.length > 0 && groupsTable(latest.groups)),
-    part("handlers", "Handlers", latest.handlers.length > 0 && handlers(latest.handlers)),
+    listPart("topics", "Busy topics", busyTopics, "No busy topic in the last 10 seconds"),
+    listPart("slow", "Slow clients", slowClients, "No slow clients"),
+    listPart("groups", "Groups", groupsTable),
+    listPart("handlers", "Handlers", handlers),
     part("checks", "Other checks", otherChecks(latest)),
   ];
   const list = quiet.length > 0 && el("ul", {}, quiet.map(text => el("li", {}, text)));

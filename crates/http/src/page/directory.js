@@ -24,7 +24,7 @@ async function watchDirectory() {
   while (devToken.text && !signal.aborted) {
     try {
       const isFirst = !directoryState.latest;
-      directoryState.latest = await (await request("status/dev", { signal })).json();
+      directoryState.latest = await (await request("status/dev", { signal: withDeadline(signal) })).json();
       $("notice").hidden = true;
       if (isFirst) watchTopic();
       if (isFirst && pageState.latest) draw();
@@ -50,7 +50,8 @@ function tenantLinks(chosen) {
   const names = [...new Set([...knownTenants().slice(0, TENANTS_MAX), chosen].filter(Boolean))];
   const link = (namespace, label) =>
     el("a", { href: addressWith({ namespace, open: "", in: "" }), "aria-current": namespace === chosen && "true" }, label);
-  return (names.length > 1 || chosen) && [link("", "All namespaces"), names.map(name => link(name, named(name)))];
+  const left = knownTenants().filter(name => !names.includes(name)).length;
+  return (names.length > 1 || chosen) && [link("", "All namespaces"), names.map(name => link(name, named(name))), leftOut(left)];
 }
 
 function showDirectory() {
@@ -73,8 +74,9 @@ function showDirectory() {
       ),
     );
   const list = (title, rows, without) => [
-    el("h3", {}, title, " ", el("small", {}, number(rows.length))),
-    rows.length ? el("ul", { class: "entries" }, rows) : nothing(without),
+    el("h3", {}, title, " ", el("small", {}, number(rows.length), latest.is_partial && "+")),
+    rows.length ? el("ul", { class: "entries" }, rows) : !latest.is_partial && nothing(without),
+    latest.is_partial && nothing("This list may be cut: there are too many rows, or a node has not answered."),
   ];
   const topicEntry = row => {
     const isOpen = row.topic === topicState.topic && row.namespace === topicState.namespace;
@@ -88,19 +90,28 @@ function showDirectory() {
   };
   show("tenants", tenantLinks(chosen));
   show("topic-list", list("Topics", topics.map(topicEntry), "A topic appears when a client joins it."));
-  show(
-    "people",
-    list("People", people.map(personEntry), "No user with a token is connected."),
-    latest.is_partial && nothing("The lists are too long, or a node has not answered, so rows are missing."),
-  );
+  show("people", list("People", people.map(personEntry), "No user with a token is connected."));
   showTopic();
 }
 
 const usage = ({ subscriptions, present }) =>
+  (directoryState.latest?.is_partial ? "at least " : "") +
   [plural(subscriptions, "subscription"), present > 0 && `${number(present)} present`].filter(Boolean).join(", ");
+
+// The namespaces that list a topic with this name.
+const namespacesOf = topic => (directoryState.latest?.topics ?? []).filter(row => row.topic === topic).map(row => row.namespace);
+
+// The namespace in which a developer most likely means the topic.
+function likelyNamespace(topic) {
+  const [listed, all] = [namespacesOf(topic), knownTenants()];
+  if (pageState.namespace) return pageState.namespace;
+  if (listed.length > 0) return listed.includes("default") ? "default" : listed[0];
+  return all.length === 1 ? all[0] : "default";
+}
 
 $("opener").addEventListener("submit", event => {
   event.preventDefault();
-  location.hash = addressWith({ open: $("other").value.trim(), in: pageState.namespace });
+  const topic = $("other").value.trim();
+  location.hash = addressWith({ open: topic, in: likelyNamespace(topic) });
   $("other").value = "";
 });

@@ -18,6 +18,10 @@ const el = (name, properties, ...children) => element(name => document.createEle
 const svg = (name, properties, ...children) =>
   element(name => document.createElementNS("http://www.w3.org/2000/svg", name), name, properties, children);
 
+// A button for another job or session is another button: it must inherit neither a press nor the focus.
+const isSameKind = (one, other) =>
+  one.nodeName === other.nodeName && ["jobs", "session"].every(name => one.dataset?.[name] === other.dataset?.[name]);
+
 // Changes `old` into `fresh`, and keeps equal nodes. So the focus, selected text and the scroll
 // position stay while the figures change.
 function morph(old, fresh) {
@@ -32,7 +36,7 @@ function morph(old, fresh) {
   after.forEach((node, at) => {
     const present = before[at];
     if (!present) old.append(node);
-    else if (present.nodeName !== node.nodeName) present.replaceWith(node);
+    else if (!isSameKind(present, node)) present.replaceWith(node);
     else if (node.nodeType !== Node.TEXT_NODE) morph(present, node);
     else if (present.data !== node.data) present.data = node.data;
   });
@@ -99,9 +103,16 @@ function sign(level, isNamed = true) {
   );
 }
 
+// The note below a list that lacks `left` rows. `isCut` if the node has left out rows, too.
+function leftOut(left, isCut) {
+  const more = left > 0 ? `at least ${plural(left, "more row")}` : "more rows";
+  const text = isCut ? `This list is cut: it has ${more}.` : left > 0 && `and ${number(left)} more`;
+  return text && el("p", { class: "note" }, text);
+}
+
 // A table that becomes a list of cards on phones. Roles keep it a table there for screen readers.
 // `rows` has a list of cells for each row. A cell is a text, an element or a list of both.
-function table(caption, heads, rows, left = 0) {
+function table(caption, heads, rows, left = 0, isCut = false) {
   const head = heads.map(text => el("th", { role: "columnheader", scope: "col" }, text));
   const body = rows.map(cells =>
     el(
@@ -119,6 +130,6 @@ function table(caption, heads, rows, left = 0) {
       el("thead", { role: "rowgroup" }, el("tr", { role: "row" }, head)),
       el("tbody", { role: "rowgroup" }, body),
     ),
-    left > 0 && el("p", { class: "note" }, `and ${number(left)} more`),
+    leftOut(left, isCut),
   ];
 }

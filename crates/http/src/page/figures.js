@@ -38,10 +38,15 @@ const clock = at => new Date(at).toLocaleTimeString("en-GB");
 class Past {
   points = [];
 
-  add({ past, now }, at) {
+  add({ past, now, server_users = 0 }, at) {
     if (past.length) this.points = past.map(point => ({ ...point, at: at - point.seconds_ago * 1000 }));
-    this.points.push({ ...now, at });
+    this.points.push({ ...now, server_users, at });
     this.points = this.points.filter(point => at - point.at <= PAST_MS);
+  }
+
+  // The points that have this figure.
+  having(name) {
+    return Object.assign(new Past(), { points: this.points.filter(point => name in point) });
   }
 
   // The point nearest to a position on the chart, from 0 to 1.

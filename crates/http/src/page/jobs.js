@@ -6,6 +6,8 @@ const JOBS_MS = 5_000;
 const COUNTED_MAX = 10_000;
 // Rows of the table of queues.
 const QUEUES_MAX = 20;
+// The database lists at most this many queues.
+const QUEUES_LISTED_MAX = 200;
 
 const jobsState = {
   // The latest answer, or the error of the latest request.
@@ -77,7 +79,7 @@ function queuesTable(queues) {
     jobCount(queue.failed),
   ]);
   const heads = ["Queue", "Ready", "Longest wait", "Running", "Scheduled", "Failed"];
-  return table("Queues", heads, rows, queues.length - rows.length);
+  return table("Queues", heads, rows, queues.length - rows.length, queues.length >= QUEUES_LISTED_MAX);
 }
 
 // The content of the section. `null` until the first answer.

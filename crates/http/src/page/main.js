@@ -43,6 +43,7 @@ function draw() {
   const { latest, at } = pageState;
   const isLate = Date.now() - at > LATE_MS;
   document.body.classList.toggle("late", isLate);
+  $("forget").hidden = !credential.text;
   if (isLate) {
     const others = latest?.nodes.filter(pageOf) ?? [];
     showHeadline("error", latest ? `Node ${latest.node} does not answer` : "The node does not answer", "", [
@@ -61,17 +62,16 @@ function draw() {
   showHeadline(latest.headline.level, latest.headline.text, latest.headline.next_step);
   $("access").hidden = true;
   $("question").hidden = false;
-  $("forget").hidden = !credential.text;
   showScope(latest);
   showCluster(pageState);
 }
 
 // Shows which cluster, node and namespace the page is about. A key can limit it to one namespace.
-function showScope({ cluster, node, namespace, topics, slow, handlers }) {
+function showScope({ cluster, node, namespace, topics, slow, handlers, servers = [] }) {
   const isLimited = namespace && !pageState.namespace;
   const limit = isLimited && [", only namespace ", named(namespace)];
   show("scope", "Cluster ", named(cluster), ", connected to node ", named(node), limit);
-  const known = new Set(["default", ...knownTenants(), ...[topics, slow, handlers].flat().map(row => row.namespace)]);
+  const known = new Set(["default", ...knownTenants(), ...[topics, slow, handlers, servers].flat().map(row => row.namespace)]);
   // A developer chooses among few namespaces with links.
   const hasLinks = Boolean(directoryState.latest) && known.size <= TENANTS_MAX;
   $("namespace").hidden = isLimited || hasLinks || (known.size < 2 && !pageState.namespace);
@@ -147,6 +147,17 @@ $("forget").addEventListener("click", () => {
   credential.keep("");
   location.reload();
 });
+
+// The first click of a double click can move a list, and the second one would hit the next row.
+document.addEventListener(
+  "click",
+  event => {
+    if (event.detail < 2 || !event.target.closest("[data-jobs], [data-do], a")) return;
+    event.preventDefault();
+    event.stopPropagation();
+  },
+  { capture: true },
+);
 
 document.addEventListener("click", event => {
   const button = event.target.closest("[data-do]");

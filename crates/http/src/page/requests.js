@@ -4,7 +4,7 @@
 const SILENCE_MAX_MS = 8_000;
 // How often to request single states from a node that has no room for another stream.
 const SINGLE_MS = 2_000;
-// How long to wait after a node has ended a stream.
+// How long to wait after the end of a stream.
 const AFTER_END_MS = 500;
 
 // A text that lasts as long as the tab. Some browsers have no storage in private windows. A reload
@@ -47,8 +47,18 @@ class Refusal extends Error {
   }
 }
 
+// With other characters in a header, `fetch` fails as if the node did not answer.
+const fitsHeader = text => /^[ -~]*$/.test(text);
+
+// Aborts a request to a node that hangs. Behind a balancer, the next request may reach another node.
+const withDeadline = signal => AbortSignal.any([signal, AbortSignal.timeout(SILENCE_MAX_MS)]);
+
 // Paths are relative, so that the page also works behind a proxy that adds a prefix.
 async function request(path, { body, headers, ...options } = {}) {
+  if (!fitsHeader(credential.text))
+    throw new Refusal(401, { message: "This key has a character that no key has", hint: "Copy the key again." });
+  if (!fitsHeader(headers?.["waxwing-namespace"] ?? ""))
+    throw new Refusal(400, { message: "This namespace has a character that no namespace has." });
   const response = await fetch(path, {
     ...options,
     method: body ? "POST" : "GET",
@@ -92,8 +102,13 @@ const pause = (ms, signal) =>
 async function watchCluster(namespace, signal, onState) {
   while (!signal.aborted) {
     let wait = 1000 + Math.random() * 4000;
+    // A stream that has worked is opened again soon: behind a balancer, another node may answer.
+    const receive = state => {
+      wait = AFTER_END_MS;
+      onState(state);
+    };
     try {
-      wait = (await readStates(`status/cluster?${query({ namespace })}`, signal, onState)) ?? wait;
+      wait = (await readStates(`status/cluster?${query({ namespace })}`, signal, receive)) ?? wait;
     } catch (error) {
       if (signal.aborted) return;
       if (error.isFinal) throw error;

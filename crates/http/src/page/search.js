@@ -3,6 +3,8 @@
 
 // The jobs in an answer of /status/jobs/search.
 const FOUND_MAX = 20;
+// The database lists at most this many errors.
+const ERRORS_LISTED_MAX = 100;
 const JOB_ACTIONS = {
   failed: ["retry", "delete"],
   scheduled: ["retry", "cancel"],
@@ -14,12 +16,27 @@ const JOB_ACTIONS = {
 const ACTION_WORDS = { retry: ["Retry", "Retried"], cancel: ["Cancel", "Cancelled"], delete: ["Delete", "Deleted"] };
 const JOB_FIELDS = { queue: "Queue", kind: "Kind", group: "Group", error: "Error contains", since: "Since", until: "Until" };
 
+// The start of the day `days` after a date, in the browser's time zone. The node judges other texts.
+function midnight(text, days) {
+  const date = new Date(`${text}T00:00`);
+  if (!/^\d{4}-\d\d-\d\d$/.test(text) || date.getDate() !== Number(text.slice(8))) return text;
+  date.setDate(date.getDate() + days);
+  return date.toISOString();
+}
+
+// The filter for the node. Both `since` and `until` include the day that they name.
+const withTimes = ({ since, until, ...others }) => ({
+  ...others,
+  ...(since && { since: midnight(since, 0) }),
+  ...(until && { until: midnight(until, 1) }),
+});
+
 // Shows the jobs of a filter, below the id `before` if there is one.
 async function findJobs(filter, before) {
   const { namespace } = pageState;
   const search = (jobsState.search = { namespace, filter, before, jobs: null, error: null });
   try {
-    const values = new URLSearchParams({ ...filter, ...(namespace && { namespace }), ...(before && { before_id: before }) });
+    const values = new URLSearchParams({ ...withTimes(filter), ...(namespace && { namespace }), ...(before && { before_id: before }) });
     search.jobs = (await (await request(`status/jobs/search?${values}`)).json()).jobs;
   } catch (error) {
     search.error = error;
@@ -34,14 +51,18 @@ async function changeJobs(action, filter) {
   const jobs = filter.ids ? `job ${filter.ids}?` : `all jobs with these values?\n\n${values.join("\n")}`;
   if (!(filter.ids && action === "retry") && !confirm(`${verb} ${jobs}`)) return;
   let [count, locked, error] = [0, 0, null];
+  const reason = filter.ids
+    ? `Job ${filter.ids} is no longer ${filter.status}: its status has changed, or it was removed.`
+    : "No job matches any more: their status has changed, or they were removed.";
   jobsState.result = () => [
     `${past} ${plural(count, "job")}. `,
+    !jobsState.isChanging && !count && !locked && !error && reason,
     locked > 0 && `Other transactions hold ${plural(locked, "job")}; try again. `,
     error && failure(error),
   ];
   jobsState.isChanging = true;
   try {
-    for (let rest = filter; rest; ) {
+    for (let rest = withTimes(filter); rest; ) {
       draw();
       const step = await (await request("status/jobs/change", { body: { namespace, action, filter: rest } })).json();
       [count, locked, rest] = [count + step.count, locked + step.locked, step.rest];
@@ -75,7 +96,13 @@ function errorsTable({ errors = [], failed }) {
     ];
   });
   const title = "Failures by error";
-  return rows.length > 0 && [el("h3", {}, title), table(title, ["Error", "Jobs", " "], rows, errors.length - rows.length)];
+  return (
+    rows.length > 0 && [
+      el("h3", {}, title),
+      table(title, ["Error", "Jobs", " "], rows, errors.length - rows.length, errors.length >= ERRORS_LISTED_MAX),
+      failed >= COUNTED_MAX && nothing(`Only the latest ${number(COUNTED_MAX)} failed jobs are counted.`),
+    ]
+  );
 }
 
 function filterForm(filter) {
@@ -115,6 +142,7 @@ function foundJobs(filter, jobs) {
   return [
     filter.cause && el("p", { class: "note" }, "Only errors like ", el("code", { dir: "auto" }, filter.cause)),
     table("Jobs", ["Job", "Status", "Record", " "], rows),
+    older && nothing(`This page has ${FOUND_MAX} jobs. Older ones may match, too.`),
     el("div", { class: "buttons" }, older, actionButtons(filter, " all", "jobs that match")),
   ];
 }
@@ -128,7 +156,8 @@ function jobSearch() {
 document.addEventListener("submit", event => {
   if (event.target.id !== "job-filter") return;
   event.preventDefault();
-  findJobs(Object.fromEntries([...new FormData(event.target)].filter(([, value]) => value)));
+  const fields = [...new FormData(event.target)].map(([name, value]) => [name, value.trim()]);
+  findJobs(Object.fromEntries(fields.filter(([, value]) => value)));
 });
 
 document.addEventListener("click", async event => {

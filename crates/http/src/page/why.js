@@ -35,12 +35,6 @@ async function answerQuestion(question, isAutomatic = false) {
   try {
     const { why: about, topic, namespace } = question;
     const answer = await (await request(`status/why?${query({ about, topic, namespace })}`, { signal })).json();
-    // An operator may have written client and topic into the first field.
-    const both = about?.split(/\s+/) ?? [];
-    if (isNew && both.length === 2 && !topic && !isKnown(answer)) {
-      location.replace(addressWith({ why: both[0], topic: both[1] }));
-      return;
-    }
     Object.assign(whyState, { answer, at: Date.now() });
     if (isNew) announce(answer.cause.text);
   } catch (error) {
