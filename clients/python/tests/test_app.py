@@ -7,8 +7,10 @@ import json
 import re
 import traceback
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
@@ -19,9 +21,11 @@ from django.db import transaction
 from django.http import HttpRequest
 from django.template import RequestContext, Template
 from django.test import Client, override_settings
+from scenario import new_topic, scenario, take
 from test_handlers import JOIN, sign
+from test_http_failures import response, server
 
-from waxwing_client import WaxwingError, connect, token
+from waxwing_client import Message, WaxwingError, connect, token
 from waxwing_client._app import find_app
 from waxwing_client.django import client, publish
 from waxwing_client.django.client import _current
@@ -41,6 +45,10 @@ history = "100 5m"
 [[app.rule]]
 pattern = "board:*"
 join = "handler"
+
+[[app.rule]]
+pattern = "pump:*"
+latest = true
 """
 VALUE, MEANS, PLAIN = VECTORS["value"], VECTORS["means"], VECTORS["without_tls"]
 SECRET = VALUE.rpartition("=")[2]
@@ -110,8 +118,49 @@ def test_dotenv_counts_if_nothing_else_is_set(
     monkeypatch.chdir(tmp_path)
     (tmp_path / ".env").write_bytes(content)
     assert Http().pages_urls == MEANS["pages"]
-    assert read_settings([]).addresses == tuple(MEANS["grpc"])
+    assert set(read_settings([]).addresses) == set(MEANS["grpc"])
     assert read_settings(["127.0.0.1:1"]).metadata == read_settings([], app="").metadata == ()
+
+
+def test_only_addresses_of_the_app_are_shuffled() -> None:
+    assert len({read_settings([], app=PLAIN).addresses for _ in range(40)}) == 2
+    given = "127.0.0.1:2", "127.0.0.1:1"
+    assert {read_settings(given, app=PLAIN).addresses for _ in range(40)} == {given}
+
+
+def test_each_process_keeps_a_random_http_node() -> None:
+    with ExitStack() as stack:
+        urls = [stack.enter_context(server(response(200, f'{{"keys":{it}}}')))[0] for it in "012"]
+        app = re.sub(",http=[^,]+", f",http={'+'.join(urls).replace('http://', '')}", PLAIN)
+        inherited, chosen = Http(app=app), set()
+        for process in range(1, 21):
+            with patch("os.getpid", return_value=process):
+                [node] = {it.count("t") for it in (inherited, inherited, Http(app=app))}
+                chosen.add(node)
+                assert Http(*urls, app=app).count("t") == 0
+        assert len(chosen) > 1
+
+
+@pytest.mark.usefixtures("node")
+@scenario
+async def test_each_subscription_receives_the_latest_value() -> None:
+    topic, covered, empty = (new_topic("pump") for _ in range(3))
+    async with connect() as waxwing:
+        for name in topic, covered:
+            for text in "old", "value":
+                await waxwing.publish(name, text, confirm="cluster")
+        await waxwing.subscribe(patterns=[covered])
+        loops: list[Any] = [*await asyncio.gather(*(waxwing.subscribe(topic) for _ in "12"))]
+        loops += [await waxwing.subscribe(topic), await waxwing.join(topic)]
+        loops += [await waxwing.subscribe(covered)]
+        without_value = [await waxwing.subscribe(empty) for _ in "12"]
+        for name in topic, covered, empty:
+            await waxwing.publish(name, "next")
+        for loop in loops:
+            assert [it.text for it in await take(loop, 2)] == ["value", "next"]
+        for loop in without_value:
+            [first] = await take(loop, 1)
+            assert isinstance(first, Message)
 
 
 def test_key_goes_to_no_unchecked_address() -> None:

@@ -57,6 +57,17 @@ async def test_room_reports_people_and_messages_in_one_loop(cluster: Cluster) ->
 
 
 @scenario
+async def test_room_with_linger_hides_a_reload(cluster: Cluster) -> None:
+    topic = new_topic()
+    async with connect(cluster.grpc[0]) as client, client.join(topic) as watcher:
+        async with client.join(topic, "alice", id="tab") as room:
+            await room.close(linger=30)
+        async with client.join(topic, "alice", "reloaded", id="tab"):
+            assert [type(it) for it in await take(watcher, 2)] == [Joined, Changed]
+        assert isinstance((await take(watcher, 1))[0], Left)
+
+
+@scenario
 async def test_second_device_of_a_person_is_no_join(cluster: Cluster) -> None:
     topic = new_topic()
     async with connect(cluster.grpc[0]) as client, client.join(topic) as room:

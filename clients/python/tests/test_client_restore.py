@@ -113,6 +113,25 @@ async def test_watch_follows_the_repeated_track() -> None:
     await another_room
 
 
+@pytest.mark.parametrize("is_resumed", [True, False])
+@scenario
+async def test_only_repeated_tracks_are_marked(
+    is_resumed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    session, old, _ = await join()
+    pending = asyncio.create_task(session.presences.track(Name("t", "bob", ""), b"", 1))
+    await until(lambda: old._queue, "the track")
+    monkeypatch.setattr(Attachment, "hello", AsyncMock(return_value=pb.Welcome(resumed=is_resumed)))
+    new = await attach(session, old)
+    if is_resumed:
+        [update] = await answer(new, error=pb.Error(code="not_tracked"))
+        assert (update.update.key, update.update.restores) == ("ann", False)
+    requests = await answer(new) + await answer(new)
+    await pending
+    tracks = [(it.track.key, it.track.restores) for it in requests if it.HasField("track")]
+    assert tracks == [("ann", True), ("bob", False)]
+
+
 @scenario
 async def test_each_request_fails_at_its_own_deadline() -> None:
     stream = Attachment(ADDRESS, Settings((ADDRESS,)), Mock(), Mock(), Mock())

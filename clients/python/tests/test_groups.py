@@ -213,3 +213,12 @@ async def test_drained_loop_reports_only_unhandled_messages(cluster: Cluster, wa
         await other.publish(topic, 7, confirm="cluster")
         await successor.drain()
         assert await read(successor) == [7]
+
+
+@pytest.mark.parametrize("topic", ["users.*", "user?", "users.[ab]"])
+@scenario
+async def test_service_refuses_a_pattern(at: Connect, topic: str) -> None:
+    with pytest.raises(WaxwingError, match="is a pattern") as raised:
+        at(0).serve(topic, lambda request: request.data)
+    assert raised.value.code == "invalid"
+    assert "serve() for each topic" in raised.value.hint

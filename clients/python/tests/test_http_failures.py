@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import socket
+import ssl
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,6 +15,7 @@ import pytest
 from conftest import PausedTime, Secured, free_port
 
 from waxwing_client import _transport
+from waxwing_client._faults import is_unprocessed
 from waxwing_client.errors import NoNodeError, WaxwingError
 from waxwing_client.http import Http
 from waxwing_client.testing import Cluster
@@ -101,6 +103,41 @@ def test_publish_is_repeated_only_if_not_accepted(answer: bytes, code: str | Non
             assert (error.value.code, len(requests)) == (code, 1)
             # Applications repeat a publish after this error.
             assert not isinstance(error.value, NoNodeError)
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        b"HTT",
+        b"HTTP/1.1 2",
+        b"\r\n",
+        b"HTTP/1.1 200 OK\r\ncont",
+        b"HTTP/1.1 200 OK\r\n\r\n{",
+        b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n{",
+        b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n1\r\n{\r\n",
+    ],
+)
+def test_publish_with_broken_answer_is_not_repeated(answer: bytes) -> None:
+    with server(answer) as (bad, _), server(response(200, '{"id":"1"}')) as (good, requests):
+        with pytest.raises(WaxwingError, match="cut or malformed") as error:
+            Http(bad, good).publish("room:1", "")
+        assert (error.value.code, requests) == ("outcome_unknown", [])
+        assert Http(bad, good).publish("room:1", "", once="key").id == "1"
+
+
+@pytest.mark.parametrize(
+    ("alert", "is_safe"),
+    [
+        ("CERTIFICATE_REQUIRED", True),
+        ("UNKNOWN_CA", True),
+        ("INTERNAL_ERROR", False),
+        ("BAD_RECORD_MAC", False),
+    ],
+)
+def test_only_handshake_alerts_allow_a_repeat(alert: str, is_safe: bool) -> None:
+    error = ssl.SSLError()
+    error.reason = f"TLSV1_ALERT_{alert}"
+    assert is_unprocessed(error) == is_safe
 
 
 def test_outage_delays_only_the_first_publish(paused_time: PausedTime) -> None:

@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 from scenario import new_topic, scenario, take, until
 
-from waxwing_client import Gap, Message, NoNodeError, Room, Subscription, connect
+from waxwing_client import ConnectionEvent, Gap, Message, NoNodeError, Room, Subscription, connect
 from waxwing_client.testing import Cluster
 
 
@@ -54,3 +54,25 @@ async def test_pattern_receives_a_gap_despite_history() -> None:
             await asyncio.to_thread(cluster.kill, 1)
             await asyncio.to_thread(cluster.restart, 1)
             assert await take(events, 1) == [Gap(("history:*",), "reconnected")]
+
+
+@scenario
+async def test_program_learns_of_break_and_return(caplog: pytest.LogCaptureFixture) -> None:
+    seen: list[tuple[str, str, bool, bool]] = []
+
+    def record(event: ConnectionEvent) -> None:
+        seen.append((event.change, event.node, bool(event.error), client.connected))
+        raise ValueError("the client survives this")
+
+    with Cluster(nodes=1) as cluster:
+        client = connect(*cluster.grpc, on_connection=record)
+        states = [client.connected]
+        async with client:
+            node = client.node
+            states.append(client.connected)
+            await asyncio.to_thread(cluster.kill, 1)
+            await asyncio.to_thread(cluster.restart, 1)
+            await until(lambda: len(seen) == 2, "the return")
+    assert [*states, client.connected] == [False, True, False]
+    assert seen == [("disconnected", node, True, False), ("reconnected", node, False, True)]
+    assert "on_connection has failed" in caplog.text

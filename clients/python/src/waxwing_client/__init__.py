@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._tenant import with_tenant
 from .errors import NoNodeError, WaxwingError
-from .events import Changed, Gap, Joined, Left
+from .events import Changed, ConnectionEvent, Gap, Joined, Left
 from .model import Message, Person, Presence, Published
 from .tokens import literal, token
 
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 __all__ = [
     "Changed",
     "Client",
+    "ConnectionEvent",
     "Gap",
     "GroupSubscription",
     "Joined",

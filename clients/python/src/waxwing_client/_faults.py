@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import errno
+import re
 import socket
 import ssl
 from collections.abc import Iterable, Mapping, Sequence
-from http.client import BadStatusLine, RemoteDisconnected
+from http.client import BadStatusLine, IncompleteRead, RemoteDisconnected
 
 from ._app import KEY_STEP, OTHER_AUTHORITY
 from ._connection import SilentError
@@ -26,6 +27,8 @@ _OTHER_NODE = "try again, or add the addresses of other nodes"
 _NO_SERVER = (b"No server is available", b"no healthy upstream", b"no available server")
 #: The first bytes of a TLS alert.
 _TLS_ALERT = "\x15\x03"
+#: The alerts that end a handshake. Any other one can follow a request that a node has read.
+_TLS_REFUSAL = re.compile("ALERT.*(CERTIFICATE|UNKNOWN_CA|HANDSHAKE|ACCESS_DENIED|DECRYPT_ERROR)")
 # OpenSSL's numbers (X509_V_ERR_…).
 _EXPIRED, _OTHER_HOST, _OTHER_IP = 10, 62, 64
 
@@ -41,8 +44,10 @@ class Unreached(Exception):
 def is_unprocessed(error: Exception) -> bool:
     """Whether the other side has refused TLS, or does not speak HTTP. So nothing was published."""
     if isinstance(error, ssl.SSLError):
-        return "ALERT" in (error.reason or "")
-    return isinstance(error, BadStatusLine) and not isinstance(error, RemoteDisconnected)
+        return bool(_TLS_REFUSAL.search(error.reason or ""))
+    if not isinstance(error, BadStatusLine) or isinstance(error, RemoteDisconnected):
+        return False
+    return not "HTTP/".startswith(str(error).strip()[:5])
 
 
 def refusal(address: object, status: int, retry_after: str | None, answer: bytes) -> WaxwingError:
@@ -117,7 +122,9 @@ def _diagnose(error: Exception) -> tuple[str, str]:
             step = "if the nodes require client certificates, pass cert= and cert_key="
             return f"the node refuses the TLS connection ({error.reason})", step
         return "the port uses no TLS", _NO_TLS
-    if isinstance(error, BadStatusLine):
+    if isinstance(error, (BadStatusLine, IncompleteRead)):
+        if not is_unprocessed(error):
+            return "the answer is cut or malformed", _ENDED
         if str(error).startswith(_TLS_ALERT):
             return "the port uses TLS", _USE_TLS
         return "the port does not speak HTTP", _PORT

@@ -58,9 +58,12 @@ def check_group(group: str | None, since: object, prefetch: int | None) -> int:
     return _check_member(group, "prefetch", 256 if prefetch is None else prefetch)
 
 
-def check_service(handler: object, group: str, concurrency: int) -> None:
+def check_service(topic: str, handler: object, group: str, concurrency: int) -> None:
     if not callable(handler):
         raise TypeError('the handler is not a function; write serve("prices", handler)')
+    if re.search(r"[*?\[]", topic):
+        hint = "call serve() for each topic, or serve one topic and send the rest as the event"
+        raise SettingError("topic", f"{topic!r} is a pattern, but a service has one topic", hint)
     _check_member(group, "concurrency", concurrency)
 
 

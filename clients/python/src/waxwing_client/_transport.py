@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from http.client import HTTPException, HTTPResponse
+from http.client import HTTPException, HTTPResponse, IncompleteRead
 from typing import Any, TypeVar
 
 from ._connection import Address, Connection, SilentError
@@ -44,6 +44,8 @@ _PAUSE_SECONDS_MAX = 0.25
 _OUTAGE_SECONDS = 10.0
 #: Nodes refuse a longer path. For a much longer one, their answer has no reason.
 _PATH_LENGTH_MAX = 8 << 10
+#: Decides the order of shuffled addresses, with the process id. Containers share their ids.
+_SEED = os.urandom(8).hex()
 
 
 class _Connections(dict[Address, Connection]):
@@ -72,8 +74,11 @@ class Transport:
         key: Callable[[], str],
         tls: FromFiles[ssl.SSLContext] | None,
         timeout: float,
+        *,
+        shuffle: bool,
     ) -> None:
         self._addresses = tuple(addresses)
+        self._shuffle, self._shuffled_for = shuffle, 0
         self._headers = dict(headers)
         self.key = key
         self._tls = tls
@@ -100,7 +105,7 @@ class Transport:
 
     def prefer_next(self) -> None:
         """Begin later requests with another node."""
-        self._try_last(self._addresses[0])
+        self._try_last(self._order()[0])
 
     def request(
         self,
@@ -155,7 +160,7 @@ class Transport:
         failures: dict[Address, Exception] = {}
         answer = unknown = None
         while True:
-            address, count = self._addresses[0], len(set(self._addresses))
+            address, count = self._order()[0], len(set(self._addresses))
             try:
                 # A node that hangs leaves half of the time to the others.
                 answer = attempt(address, time.monotonic() + _left(end) / min(count, 2))
@@ -226,7 +231,7 @@ class Transport:
         retry = min(retry, (end - start) / 2) if start >= self._outage_until else 0.0
         while True:
             failures: list[tuple[Address, Exception]] = []
-            addresses = self._addresses
+            addresses = self._order()
             for index, address in enumerate(addresses):
                 try:
                     share = _left(end) / (len(addresses) - index)
@@ -248,6 +253,14 @@ class Transport:
     def _own_headers(self) -> dict[str, str]:
         key = self.key()
         return {**self._headers, "Authorization": f"Bearer {key}"} if key else self._headers
+
+    def _order(self) -> tuple[Address, ...]:
+        """Return the addresses. All clients of a process shuffle alike, and again after a fork."""
+        if self._shuffle and self._shuffled_for != (process := os.getpid()):
+            addresses = sorted(self._addresses, key=str)
+            random.Random(f"{_SEED} {process}").shuffle(addresses)
+            self._addresses, self._shuffled_for = tuple(addresses), process
+        return self._addresses
 
     def _try_last(self, address: Address) -> None:
         """Let later requests of all threads prefer the other addresses."""
@@ -328,5 +341,8 @@ def _value(
     try:
         return loads(answer)
     except ValueError:
+        # Without a length, a cut answer looks complete.
+        if not repeatable and answer[:1] in (b"", b"{"):
+            raise unknown_outcome(address, IncompleteRead(answer)) from None
         hint = "check the address; the HTTP port of a node is 7402 by default"
         raise WaxwingError(f"{address} has not answered like a node", hint=hint) from None

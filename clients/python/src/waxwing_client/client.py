@@ -20,6 +20,7 @@ from ._options import (
 )
 from ._reply import RequestHandler
 from ._trace import trace_header
+from .events import ConnectionEvent
 from .group import GroupSubscription, Service
 from .lease import Lease
 from .model import Identifier, Message, Person, Published, encode, from_fields, identifier
@@ -46,11 +47,13 @@ def connect(
     key: str | None = None,
     key_file: File | None = None,
     namespace: str | None = None,
+    name: str | None = None,
     cert: File | None = None,
     cert_key: File | None = None,
     linger: float | None = None,
     timeout: float = 20.0,
     on_unconfirmed: Callable[[int], object] | None = None,
+    on_connection: Callable[[ConnectionEvent], object] | None = None,
 ) -> Client:
     """Connect to a node, learn the addresses of the others, and stay connected.
 
@@ -62,7 +65,10 @@ def connect(
 
     - `namespace` names a tenant. A session has one namespace, so each tenant needs a client.
       Without it, a client with the app's key refuses the calls of other tenants' jobs and handlers.
-    - `nodes` (`WAXWING_NODES`, with commas) are gRPC addresses, such as `127.0.0.1:7400`.
+    - `nodes` (`WAXWING_NODES`, with commas) are gRPC addresses, such as `127.0.0.1:7400`. The
+      client tries them in their order, and those of `WAXWING_APP` in a random one.
+    - `name` is how operators see the client. By default, `billing.py` on the host `web-3` is
+      `billing@web-3`.
     - `app`, `key`, `key_file`, `ca`, `cert` and `cert_key` are as in `Http`. `tls=True` is enough
       if the authority is a public one.
     - `linger` is how many seconds the client's presences outlive a broken connection.
@@ -70,6 +76,8 @@ def connect(
       each try to reach a node.
     - `on_unconfirmed` receives the number of messages that may be lost when a connection ends:
       publishes with `confirm="none"`, and replies of services. The client also logs a warning.
+    - `on_connection` receives a `ConnectionEvent` for each break, return and move of the session.
+      It receives none for the first connection, or for `close`.
     """
     check_no_options('connect(namespace="acme")', *nodes)
     return Client(
@@ -81,11 +89,13 @@ def connect(
             key=key,
             key_file=key_file,
             namespace=namespace,
+            name=name,
             cert=cert,
             cert_key=cert_key,
             linger=linger,
             timeout=timeout,
             on_unconfirmed=on_unconfirmed,
+            on_connection=on_connection,
         )
     )
 
@@ -125,6 +135,11 @@ class Client(AsyncResource):
             await asyncio.gather(*ends)
         await asyncio.gather(self._session.close(), self._requests.close())
         await self._calls.close()
+
+    @property
+    def connected(self) -> bool:
+        """Whether the client has a connection to a node. It stays true during a move."""
+        return self._session.is_connected
 
     @property
     def node(self) -> str:
@@ -253,10 +268,11 @@ class Client(AsyncResource):
 
         `handler` receives a `Message`, and returns text, bytes or a JSON value. The caller receives
         the text of an exception. Up to `concurrency` handlers run at once. A handler without
-        `async` runs in the event loop too, so it must not block.
+        `async` runs in the event loop too, so it must not block. `topic` is not a pattern, so it
+        must not contain `*`, `?` or `[`.
         """
         self._session.check_tenant()
-        check_service(handler, group, concurrency)
+        check_service(topic, handler, group, concurrency)
         member = Member(self._session, group, pb.SubscribeRequest(topics=[topic]), concurrency)
         return Service(self._session, self._requests, member, handler)
 

@@ -25,8 +25,8 @@ class NoNodeError(WaxwingError, ConnectionError):
 class SettingError(WaxwingError, ValueError):
     """An argument or a variable has a wrong value. The text begins with its name."""
 
-    def __init__(self, name: str, reason: str) -> None:
-        super().__init__(f"{name}: {reason}", code="invalid")
+    def __init__(self, name: str, reason: str, hint: str = "") -> None:
+        super().__init__(f"{name}: {reason}", code="invalid", hint=hint)
 
 
 class MissingFileError(SettingError, FileNotFoundError):

@@ -1,9 +1,11 @@
-"""Events besides messages in the loops over subscriptions and rooms."""
+"""Events besides messages: in the loops over subscriptions and rooms, and of the connection."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Literal
 
+from .errors import WaxwingError
 from .model import Person
 
 
@@ -42,3 +44,14 @@ class Changed:
 
     topic: str
     person: Person
+
+
+@dataclass(frozen=True)
+class ConnectionEvent:
+    """The argument of `on_connection`. A move, as at a drain, has no break."""
+
+    change: Literal["disconnected", "reconnected", "moved"]
+    #: The lost node for "disconnected", and otherwise the new one.
+    node: str
+    #: The cause of "disconnected".
+    error: WaxwingError | None = None

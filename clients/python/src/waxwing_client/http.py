@@ -76,7 +76,8 @@ class Http:
     With the variable `WAXWING_APP`, it needs no argument. Each call takes a tenant as `namespace`.
 
     - `app` replaces the value of `WAXWING_APP`. With `app=""`, the client ignores the variable.
-    - `nodes` (`WAXWING_URL`, with commas) are tried in their order. Default: `waxwing dev`.
+    - `nodes` (`WAXWING_URL`, with commas) are tried in their order. Default: `waxwing dev`. Each
+      process tries those of `WAXWING_APP` in a random order of its own.
     - `key` (`WAXWING_KEY`) is a key or a token, and `key_file` (`WAXWING_KEY_FILE`) its file.
     - `ca` (`WAXWING_CA`) is the file with the certificate of the nodes' authority. `cert` and
       `cert_key` are for nodes that require a certificate. The client follows changes of all files.
@@ -127,7 +128,9 @@ class Http:
         key = key or (found.key if found else "")
         if namespace := check_namespace(namespace):
             headers["Waxwing-Namespace"] = namespace
-        self._transport = Transport(addresses, headers, lambda: own_key.get() or key, tls, timeout)
+        self._transport = Transport(
+            addresses, headers, lambda: own_key.get() or key, tls, timeout, shuffle=not nodes
+        )
         self._pages = found.pages if found else ()
         self._namespace = namespace or None
         self._follows_tenant = opens_all_tenants(key)

@@ -8,6 +8,7 @@ import secrets
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
+from ._options import check_seconds
 from .errors import NoNodeError, WaxwingError
 from .events import Changed, Gap, Joined, Left
 from .model import Message, Person, Published, encode
@@ -71,12 +72,12 @@ class Tracked(AsyncResource):
 
     async def close(self) -> None:
         """End the presence at once."""
-        await finish(self._close())
+        await finish(self._close(0))
 
-    async def _close(self) -> None:
+    async def _close(self, linger: float) -> None:
         seconds = _END_MAX if self._session.node else _END_MIN
         with contextlib.suppress(WaxwingError, asyncio.TimeoutError):
-            await wait_for(self.end(), seconds)
+            await wait_for(self.end(linger), seconds)
 
 
 class Room(EventStream[Message | Gap | Joined | Left | Changed]):
@@ -117,12 +118,13 @@ class Room(EventStream[Message | Gap | Joined | Left | Changed]):
             raise
         self._has_people = True
 
-    async def close(self) -> None:
-        """Leave the room, and end the loop."""
+    async def close(self, linger: float = 0) -> None:
+        """Leave the room, and end the loop. `linger` delays the leave, as in `Tracked.end`."""
+        check_seconds("linger", linger)
         self._session.presences.unwatch(self.topic, self._inlet)
         await super().close()
         if self._tracked:
-            await self._tracked.close()
+            await finish(self._tracked._close(linger))
 
     @property
     def people(self) -> list[Person]:

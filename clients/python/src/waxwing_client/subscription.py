@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from .session.session import Session
 
 _PAGE = 1_000
-#: A number or an age. Positions are longer, and times have colons.
+#: A number, an age or "latest". Positions are longer, and times have colons.
 _RELATIVE = re.compile(r"[^:]{1,25}")
 EventT = TypeVar("EventT", bound=Event)
 
@@ -46,6 +46,10 @@ class _Inlet:
     def set_position(self, topic: str, position: str) -> None:
         if stream := self._stream():
             stream.set_position(topic, position)
+
+    def read_latest(self, topic: str) -> None:
+        if stream := self._stream():
+            stream._behind.setdefault(topic, "latest")
 
     def end(self, error: WaxwingError | None) -> None:
         if stream := self._stream():

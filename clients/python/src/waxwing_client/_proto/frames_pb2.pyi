@@ -70,13 +70,15 @@ class Event(_message.Message):
     def __init__(self, welcome: _Optional[_Union[Welcome, _Mapping]] = ..., reply: _Optional[_Union[Reply, _Mapping]] = ..., batch: _Optional[_Union[Batch, _Mapping]] = ..., gap: _Optional[_Union[Gap, _Mapping]] = ..., presence: _Optional[_Union[PresenceEvent, _Mapping]] = ..., go_away: _Optional[_Union[GoAway, _Mapping]] = ..., mark: _Optional[_Union[Mark, _Mapping]] = ..., endpoints: _Optional[_Union[Endpoints, _Mapping]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("resume_token", "client", "linger", "epoch", "overlap")
+    __slots__ = ("resume_token", "client", "linger", "epoch", "overlap", "name", "can_move")
     resume_token: bytes
     client: str
     linger: _duration_pb2.Duration
     epoch: int
     overlap: bool
-    def __init__(self, resume_token: _Optional[bytes] = ..., client: _Optional[str] = ..., linger: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., epoch: _Optional[int] = ..., overlap: _Optional[bool] = ...) -> None: ...
+    name: str
+    can_move: bool
+    def __init__(self, resume_token: _Optional[bytes] = ..., client: _Optional[str] = ..., linger: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., epoch: _Optional[int] = ..., overlap: _Optional[bool] = ..., name: _Optional[str] = ..., can_move: _Optional[bool] = ...) -> None: ...
 
 class Bye(_message.Message):
     __slots__ = ("keep_session",)
@@ -137,7 +139,7 @@ class Error(_message.Message):
     def __init__(self, code: _Optional[str] = ..., message: _Optional[str] = ..., hint: _Optional[str] = ...) -> None: ...
 
 class TopicResult(_message.Message):
-    __slots__ = ("topic", "confirmed", "members", "error", "position", "recovered", "reason")
+    __slots__ = ("topic", "confirmed", "members", "error", "position", "recovered", "reason", "latest")
     topic: str
     confirmed: int
     members: int
@@ -145,7 +147,8 @@ class TopicResult(_message.Message):
     position: str
     recovered: bool
     reason: str
-    def __init__(self, topic: _Optional[str] = ..., confirmed: _Optional[int] = ..., members: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., position: _Optional[str] = ..., recovered: _Optional[bool] = ..., reason: _Optional[str] = ...) -> None: ...
+    latest: bool
+    def __init__(self, topic: _Optional[str] = ..., confirmed: _Optional[int] = ..., members: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., position: _Optional[str] = ..., recovered: _Optional[bool] = ..., reason: _Optional[str] = ..., latest: _Optional[bool] = ...) -> None: ...
 
 class SubscribeRequest(_message.Message):
     __slots__ = ("topics", "patterns", "since")
@@ -248,13 +251,14 @@ class Gap(_message.Message):
     def __init__(self, topics: _Optional[_Iterable[str]] = ..., origin: _Optional[str] = ..., missing: _Optional[int] = ..., reason: _Optional[_Union[Gap.Reason, str]] = ..., certain: _Optional[bool] = ...) -> None: ...
 
 class TrackRequest(_message.Message):
-    __slots__ = ("topic", "key", "id", "meta", "revision")
+    __slots__ = ("topic", "key", "id", "meta", "revision", "restores")
     topic: str
     key: str
     id: str
     meta: bytes
     revision: int
-    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., id: _Optional[str] = ..., meta: _Optional[bytes] = ..., revision: _Optional[int] = ...) -> None: ...
+    restores: bool
+    def __init__(self, topic: _Optional[str] = ..., key: _Optional[str] = ..., id: _Optional[str] = ..., meta: _Optional[bytes] = ..., revision: _Optional[int] = ..., restores: _Optional[bool] = ...) -> None: ...
 
 class UntrackRequest(_message.Message):
     __slots__ = ("topic", "key", "id", "linger")

@@ -97,11 +97,14 @@ class Attachment:
         #: The session's namespace. Empty until the headers of the response report it.
         self.namespace = ""
         self.ended = asyncio.Event()
-        #: The client needs another attachment after a drain, a GOAWAY or the stream's end.
+        #: The client needs another attachment after `go_away`, a GOAWAY or the stream's end.
         self.must_leave = asyncio.Event()
         #: Too many events are held back.
         self.is_full = asyncio.Event()
+        #: The addresses of the last `go_away`.
         self.endpoints: list[str] = []
+        #: These name only the target of `waxwing rebalance`, and this node continues to serve.
+        self.is_rebalanced = False
         #: Why the stream ended. None: the node has sent all that it had.
         self.failure: WaxwingError | None = None
         #: While an older attachment still receives: the names whose messages may be missing if that
@@ -509,6 +512,7 @@ class Attachment:
                 self._check_later(follows_proxy=is_ready(self._channel))
         elif kind == "go_away":
             self.endpoints = list(event.go_away.endpoints)
+            self.is_rebalanced = event.go_away.reason == "rebalance"
             self.must_leave.set()
         elif kind != "presence" or not self._has_successor:
             if self._held is None:

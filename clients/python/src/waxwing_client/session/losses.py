@@ -7,16 +7,14 @@ earlier publishes.
 from __future__ import annotations
 
 import asyncio
-import inspect
 import logging
 import math
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from .._tenant import in_tenant
 from ..errors import NoNodeError, WaxwingError
-from .resource import spawn
+from .resource import call_back
 from .timeout import wait_for
 
 log = logging.getLogger("waxwing_client")
@@ -28,9 +26,7 @@ _REFUSAL_INTERVAL = 10.0
 class Losses:
     """The warnings of all streams of a client."""
 
-    def __init__(
-        self, on_unconfirmed: Callable[[int], object] | None, namespace: str | None
-    ) -> None:
+    def __init__(self, on_unconfirmed: Callable[[int], object] | None, namespace: str) -> None:
         self._on_unconfirmed, self._namespace = on_unconfirmed, namespace
         #: By code: the time of the last warning, and the number of later refusals.
         self._refusals: dict[str, tuple[float, int]] = {}
@@ -41,14 +37,7 @@ class Losses:
         if is_closed:
             text = f"closed with up to {count} messages that have not reached a node"
         log.warning("%s", text)
-        try:
-            with in_tenant(self._namespace):
-                if inspect.iscoroutine(
-                    call := self._on_unconfirmed and self._on_unconfirmed(count)
-                ):
-                    spawn(call)
-        except Exception:
-            log.exception("on_unconfirmed has failed")
+        call_back("on_unconfirmed", self._on_unconfirmed, count, self._namespace)
         return NoNodeError(text, code="outcome_unknown")
 
     def refused(self, error: WaxwingError) -> None:

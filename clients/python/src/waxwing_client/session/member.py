@@ -56,7 +56,7 @@ class _Credit:
 
 
 class Member:
-    """Joins again when its stream breaks, or its node drains."""
+    """Joins again when its stream breaks, or its node sends `go_away`."""
 
     def __init__(
         self, session: Session, group: str, names: pb.SubscribeRequest, window: int
@@ -276,6 +276,9 @@ class Member:
             try:
                 return await self._try_join(old)
             except WaxwingError as error:
+                if old and old.is_rebalanced and old.endpoints:
+                    old.endpoints = []  # The target's refusal must not end a working member.
+                    continue
                 is_temporary = isinstance(error, NoNodeError) or error.code in _TEMPORARY_CODES
                 if not is_temporary or (not old and time.monotonic() >= end):
                     raise

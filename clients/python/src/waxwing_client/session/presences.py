@@ -1,8 +1,8 @@
 """The presences that the session tracks, and the topics that it watches.
 
 After each reconnect, the client restores what a node has accepted. In a resumed session it only
-updates its presences. Otherwise it would take back a presence that another session has taken over
-meanwhile.
+updates its presences, and it marks each repeated track with `restores`. Otherwise it would take
+back a presence that another session has taken over meanwhile.
 
 A presence belongs to its newest handle. Older handles can change it, but not end it.
 """
@@ -217,7 +217,9 @@ class Presences:
         if is_update:
             attachment.restore(handle_update, update=request)
         else:
-            attachment.restore(handle, track=request)
+            restoring = pb.TrackRequest(restores=True)
+            restoring.MergeFrom(request)
+            attachment.restore(handle, track=restoring)
 
 
 def _end_refused(watch: Watch, reply: pb.Reply) -> None:

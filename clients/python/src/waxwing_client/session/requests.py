@@ -16,7 +16,7 @@ from .timeout import wait_for
 
 
 class Requests:
-    """Opens the stream at its first use, and replaces it when it breaks or its node drains."""
+    """Opens the stream at its first use, and replaces it after a break or a `go_away`."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

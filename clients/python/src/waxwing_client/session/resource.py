@@ -3,12 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Generator
+import inspect
+import logging
+from collections.abc import Callable, Coroutine, Generator
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from .._tenant import in_tenant
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+T = TypeVar("T")
+log = logging.getLogger("waxwing_client")
 
 #: The event loop has only weak references to its tasks.
 _tasks: set[asyncio.Task[None]] = set()
@@ -19,6 +26,16 @@ def spawn(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
     _tasks.add(task)
     task.add_done_callback(_tasks.discard)
     return task
+
+
+def call_back(name: str, callback: Callable[[T], object] | None, value: T, namespace: str) -> None:
+    """Run a callback of the application, and log its error. A coroutine becomes a task."""
+    try:
+        with in_tenant(namespace or None):
+            if callback and inspect.iscoroutine(call := callback(value)):
+                spawn(call)
+    except Exception:
+        log.exception("%s has failed", name)
 
 
 async def finish(cleanup: Coroutine[Any, Any, None]) -> None:

@@ -1,5 +1,5 @@
 """Keeps a client connected: it resumes its session on another node when a connection breaks, and
-moves without a loss when a node drains.
+moves without a loss when a node drains or rebalances.
 
 While the client moves, two attachments exist. The old one continues to receive, and the events of
 the new one are held back until the old one has ended. So messages stay in order.
@@ -12,7 +12,7 @@ import contextlib
 import logging
 import random
 import time
-from collections.abc import Callable, Coroutine, Iterable, Iterator
+from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -20,15 +20,16 @@ from .. import _proto as pb
 from .._once import ONCE_SECONDS, TEMPORARY_CODES
 from .._tenant import refuse_other_tenant, tenant_of
 from ..errors import NoNodeError, WaxwingError
+from ..events import ConnectionEvent
 from .attachment import FLUSH_MAX, Attachment, Handler, Interrupted
 from .channel import refused
 from .diagnosis import explain
 from .fork import is_forked, refuse_if_forked
 from .losses import Flushes, Losses
 from .presences import Presences
-from .resource import AsyncResource, spawn
+from .resource import AsyncResource, call_back, spawn
 from .round import LATE_HELLO, Round
-from .settings import Settings
+from .settings import Settings, shuffled
 from .timeout import wait_for
 from .topics import Topics
 
@@ -56,7 +57,7 @@ class Session:
         self.settings = settings
         self.topics = Topics(self)
         self.presences = Presences(self)
-        self.losses = Losses(settings.on_unconfirmed, settings.namespace or None)
+        self.losses = Losses(settings.on_unconfirmed, settings.namespace)
         self._flushes = Flushes()
         #: These have streams of their own, and end with the client.
         self.services: set[AsyncResource] = set()
@@ -70,6 +71,8 @@ class Session:
         #: The attachment that represents the session. While the client moves, it is the new one.
         self._newest: Attachment | None = None
         self._sender: Attachment | None = None
+        #: The last sender, until its stream ends. It also exists while a move pauses requests.
+        self._connection: Attachment | None = None
         self._has_sender = asyncio.Event()
         self._handshake = asyncio.Lock()
         self._runner: asyncio.Task[None] | None = None
@@ -118,6 +121,14 @@ class Session:
     def node(self) -> str:
         """The node that gets the requests. Empty: none at present."""
         return self._sender.node if self._sender else ""
+
+    @property
+    def is_connected(self) -> bool:
+        return self._connection is not None and not self._is_closed
+
+    def new_hello(self, **fields: Any) -> pb.Hello:
+        """Return a hello with the fields that all streams of the client share."""
+        return pb.Hello(client=CLIENT, name=self.settings.name, can_move=True, **fields)
 
     def check_caller(self) -> None:
         """Refuse a call from a forked process, or from another event loop."""
@@ -172,11 +183,18 @@ class Session:
                 self._runner.get_loop().call_soon_threadsafe(lambda: spawn(close()))
 
     def addresses_after(self, old: Attachment | None) -> list[str]:
-        """The addresses for another stream: the session's node first, and that of `old` last."""
-        last, reported = (old.address, old.endpoints) if old else ("", [])
+        """All addresses for another stream. Those of the `go_away` of `old` come first.
+
+        The node of `old` comes last, but second in a rebalance. Among the others, the session's
+        node comes first. Reported addresses are shuffled, so that clients spread.
+        """
+        last, offered = (old.address, old.endpoints) if old else ("", [])
         own = [self._sender.address] if self._sender else []
-        known = dict.fromkeys([*own, *self._candidates(last), *reported])
-        return sorted(known, key=lambda address: address == last)
+        reported = shuffled({*self.endpoints, *offered})
+        known = dict.fromkeys([*own, *reported, *self.settings.addresses])
+        if old and old.is_rebalanced and not old.ended.is_set():
+            return sorted(known, key=lambda address: (address not in offered, address != last))
+        return sorted(known, key=lambda address: (address == last, address not in offered))
 
     async def ask(
         self,
@@ -330,6 +348,13 @@ class Session:
                 log.warning("connected again")
             self._report.cancel()
             self._report = None
+        previous, self._connection = self._connection, self._sender
+        if previous is not self._sender:
+            self._notify(ConnectionEvent("moved" if previous else "reconnected", self._sender.node))
+
+    def _notify(self, event: ConnectionEvent) -> None:
+        if self._runner and not self._is_closed:
+            call_back("on_connection", self.settings.on_connection, event, self.settings.namespace)
 
     def _start_report(self) -> None:
         self._report = asyncio.create_task(self._warn())
@@ -342,6 +367,11 @@ class Session:
     def _on_end(self, attachment: Attachment) -> None:
         if self._sender is attachment:
             self._set_sender(None)
+        if self._connection is attachment:
+            self._connection = None
+            ended = NoNodeError("the node has closed the connection", code="no_node")
+            cause = attachment.failure or ended
+            self._notify(ConnectionEvent("disconnected", attachment.node, cause))
         has_successor = attachment is self._newest and not self._is_closed
         if count := attachment.give_up(keep_unsent=has_successor):
             self._flushes.fail(self.losses.unconfirmed(count, self._is_closed))
@@ -356,10 +386,11 @@ class Session:
         self._flushes.fail(error)
 
     async def _run(self, current: Attachment) -> None:
-        """Replace the attachment whenever it breaks, or its node drains."""
+        """Replace the attachment whenever it breaks, or its node sends `go_away`."""
         while True:
             await current.must_leave.wait()
-            self.endpoints = current.endpoints or self.endpoints
+            if not current.is_rebalanced:
+                self.endpoints = current.endpoints or self.endpoints
             self._failures = {current.address: current.failure} if current.failure else {}
             current = await self._replace(current)
             self._current = current
@@ -370,7 +401,7 @@ class Session:
         pause = 0.1
         while True:
             try:
-                new = await self._dial(self._candidates(old.address), old)
+                new = await self._dial(self.addresses_after(old), old)
             except Exception:
                 log.exception("can't connect")
             else:
@@ -379,12 +410,6 @@ class Session:
             # Behind a load balancer, the client may reach a draining node again at first.
             await asyncio.sleep(random.uniform(0.5, 1) * min(pause, 5 if old.ended.is_set() else 1))
             pause *= 2
-
-    def _candidates(self, last: str) -> Iterator[str]:
-        """All known addresses. The reported ones are shuffled, so that clients spread."""
-        reported = random.sample(self.endpoints, len(self.endpoints))
-        known = dict.fromkeys([*reported, *self.settings.addresses])
-        return iter(sorted(known, key=lambda address: address == last))
 
     async def _dial(self, addresses: Iterable[str], old: Attachment | None) -> Attachment | None:
         tries = Round(addresses, self.settings.timeout, self._new_attachment, self._failures)
@@ -403,9 +428,7 @@ class Session:
                 await self._fence(old)
             async with self._handshake:
                 overlap = old is not None and not old.ended.is_set()
-                hello = pb.Hello(
-                    resume_token=self._token, epoch=self._epoch, overlap=overlap, client=CLIENT
-                )
+                hello = self.new_hello(resume_token=self._token, epoch=self._epoch, overlap=overlap)
                 if self.settings.linger is not None:
                     hello.linger.FromMilliseconds(round(self.settings.linger * 1000))
                 welcome = await new.hello(hello)

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import os
+import random
 import socket
-from collections.abc import Callable, Iterable
+import sys
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
+from pathlib import Path
 
 from .._app import VARIABLE, find_app, opens_all_tenants
 from .._files import FromFiles
@@ -19,6 +22,7 @@ from .._options import (
     tls_context,
 )
 from ..errors import SettingError
+from ..events import ConnectionEvent
 
 DEFAULT_NODE = "127.0.0.1:7400"
 
@@ -41,12 +45,15 @@ class Settings:
     addresses: tuple[str, ...]
     key: Callable[[], str] = field(default=str, repr=False)
     namespace: str = ""
+    #: Names the client for operators.
+    name: str = ""
     certificates: FromFiles[Tls] | None = None
     #: How many seconds the session outlives its connection. None: the node decides.
     linger: float | None = None
     #: Seconds until a call fails.
     timeout: float = 20.0
     on_unconfirmed: Callable[[int], object] | None = None
+    on_connection: Callable[[ConnectionEvent], object] | None = None
     #: Neither an argument nor an own key has chosen the namespace, so tenants must not share it.
     checks_tenant: bool = False
 
@@ -72,11 +79,13 @@ def read_settings(
     key: str | None = None,
     key_file: File | None = None,
     namespace: str | None = None,
+    name: str | None = None,
     cert: File | None = None,
     cert_key: File | None = None,
     linger: float | None = None,
     timeout: float = 20.0,
     on_unconfirmed: Callable[[int], object] | None = None,
+    on_connection: Callable[[ConnectionEvent], object] | None = None,
 ) -> Settings:
     """Fill in what is missing from the environment. Raise SettingError for a wrong value."""
     check_seconds("timeout", timeout)
@@ -84,6 +93,10 @@ def read_settings(
         check_seconds("linger", linger)
     if on_unconfirmed is not None and not callable(on_unconfirmed):
         raise SettingError("on_unconfirmed", "it is not a function; pass one that takes a number")
+    if on_connection is not None and not callable(on_connection):
+        raise SettingError("on_connection", "it is not a function; pass one that takes an event")
+    if name is not None and not isinstance(name, str):
+        raise SettingError("name", f'it is {name!r}; pass a text, such as "billing@web-3"')
     # The command line uses the second names.
     nodes = os.environ.get("WAXWING_NODES") or os.environ.get("WAXWING_NODE")
     given = tuple(map(check_address, addresses or (nodes.split(",") if nodes else ())))
@@ -110,15 +123,30 @@ def read_settings(
 
     is_secure = tls or pinned or ca or cert or cert_key
     return Settings(
-        addresses=given or (found.grpc if found else (DEFAULT_NODE,)),
+        addresses=given or (shuffled(found.grpc) if found else (DEFAULT_NODE,)),
         key=lambda: own_key.get() or key,
         namespace=check_namespace(namespace),
+        # A file name may have bytes that are not UTF-8.
+        name=(name or f"{_program()}@{socket.gethostname()}").encode(errors="replace").decode(),
         certificates=FromFiles(read_tls, ca, cert, cert_key) if is_secure else None,
         linger=linger,
         timeout=timeout,
         on_unconfirmed=on_unconfirmed,
+        on_connection=on_connection,
         checks_tenant=not check_namespace(namespace) and opens_all_tenants(key),
     )
+
+
+def shuffled(addresses: Collection[str]) -> tuple[str, ...]:
+    """Return a random order, also if all processes of the application call `random.seed`."""
+    return tuple(random.SystemRandom().sample(list(addresses), len(addresses)))
+
+
+def _program() -> str:
+    """Return the name of the main script or module."""
+    path = Path(getattr(sys.modules.get("__main__"), "__file__", None) or "<stdin>")
+    name = path.parent.stem if path.stem == "__main__" else path.stem
+    return "python" if name in ("", "<stdin>") else name
 
 
 def split_address(address: str) -> tuple[str, int]:

@@ -11,7 +11,7 @@ from ..errors import NoNodeError, WaxwingError
 from .attachment import Attachment
 from .channel import refused
 from .round import Round
-from .session import CLIENT, Session
+from .session import Session
 
 
 async def open_stream(
@@ -19,7 +19,7 @@ async def open_stream(
     old: Attachment | None,
     receive: Callable[[Attachment, pb.Event], None] = lambda *_: None,
 ) -> Attachment:
-    """Try all nodes, that of `old` last. Raise NoNodeError, or the refusal of the key."""
+    """Try all nodes for a successor of `old`. Raise NoNodeError, or the refusal of the key."""
 
     def new_stream(address: str) -> Attachment:
         stream: Attachment = Attachment(
@@ -33,7 +33,7 @@ async def open_stream(
 
     failures: dict[str, WaxwingError] = {}
     tries = Round(session.addresses_after(old), session.settings.timeout, new_stream, failures)
-    if stream := await tries.run(lambda it: it.hello(pb.Hello(client=CLIENT, linger={}))):
+    if stream := await tries.run(lambda it: it.hello(session.new_hello(linger={}))):
         stream.deliver()
         return stream
     for error in failures.values():

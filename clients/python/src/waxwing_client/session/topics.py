@@ -43,6 +43,9 @@ class Subscriber(Protocol):
     def set_position(self, topic: str, position: str) -> None:
         """The subscriber has received all messages up to this position."""
 
+    def read_latest(self, topic: str) -> None:
+        """The node does not send the topic's latest value, because the session has the topic."""
+
     def end(self, error: WaxwingError | None) -> None:
         """No events follow."""
 
@@ -118,6 +121,8 @@ class Topics:
         begins: dict[str, str] = {}
         for (names, name), result in zip(self._names_of(subscriber), reply.topics, strict=False):
             known = names.get(name)
+            if result.latest and names is self._topics and self._is_received(name):
+                subscriber.read_latest(name)
             if known and not known.is_accepted and not result.HasField("error"):
                 known.is_accepted = True
                 if names is self._topics:
@@ -132,6 +137,11 @@ class Topics:
                     subscriber.set_position(topic, position)
 
         return begin
+
+    def _is_received(self, topic: str) -> bool:
+        """Whether a node has accepted the topic, or a pattern for it."""
+        patterns = (it for glob, it in self._patterns.items() if matches(glob, topic))
+        return any(it and it.is_accepted for it in (self._topics.get(topic), *patterns))
 
     def restore(self, attachment: Attachment) -> None:
         """Subscribe again. For topics with history, the node sends what the client has missed."""

@@ -31,9 +31,10 @@ class FakeClient(AsyncResource):
     def __init__(self, memory: Memory, namespace: str | None = None) -> None:
         self._memory, self._namespace = memory, namespace
         self._streams: list[FakeEvents] = []
+        self.connected = False
 
     async def _open(self) -> None:
-        pass
+        self.connected = True
 
     def _check_tenant(self) -> None:
         if not self._namespace:
@@ -41,6 +42,7 @@ class FakeClient(AsyncResource):
 
     async def close(self) -> None:
         await asyncio.gather(*(it.close() for it in self._streams if it.group))
+        self.connected = False
 
     async def publish(
         self,
@@ -106,7 +108,7 @@ class FakeClient(AsyncResource):
         self, topic: str, handler: RequestHandler, *, group: str = "default", concurrency: int = 64
     ) -> FakeService:
         self._check_tenant()
-        check_service(handler, group, concurrency)
+        check_service(topic, handler, group, concurrency)
         service = FakeService(self._memory, topic, handler, group, concurrency, self._namespace)
         self._streams.append(service)
         return service
@@ -317,7 +319,8 @@ class FakeRoom(FakeEvents):
             await self._tracked
         await super()._open()
 
-    async def close(self) -> None:
+    async def close(self, linger: float = 0) -> None:
+        check_seconds("linger", linger)
         await super().close()
         if self._tracked:
             await self._tracked.close()
