@@ -6,7 +6,8 @@ require_relative "helper"
 class TransportTest < Minitest::Test
   OK = '{"id":"1","keys":3}'
 
-  # Answers each request with the block's status and body. Without a result, it ends the connection.
+  # Answers each request with the block's status and body. It sends any other result as it is, and
+  # ends the connection.
   class Server
     attr_reader :url, :heads, :sockets
 
@@ -26,7 +27,7 @@ class TransportTest < Minitest::Test
         socket.read(head[/^content-length: (\d+)/i, 1].to_i)
         @heads << head
         status, body = answer.call
-        break unless status
+        break socket.write(status) unless body
 
         socket.write("HTTP/1.1 #{status} -\r\ncontent-length: #{body.size}\r\n\r\n#{body}")
       end
@@ -54,6 +55,41 @@ class TransportTest < Minitest::Test
       assert_code("outcome_unknown") { client(bad, good).publish("a", "b") }
       assert_empty good.heads
     end
+  end
+
+  def test_publish_with_broken_answer_is_not_repeated
+    ["HTTP/1.1 2\r\n", "\r\n", "HTTP/1.1 200 OK\r\nbroken\r\n\r\n", "HTTP/1.1 200 OK\r\n",
+     "HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n{",
+     "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n1\r\n{\r\n"].each do |answer|
+      nodes = [server { answer }, server { [200, OK] }]
+      assert_code("outcome_unknown") { client(*nodes).publish("a", "b") }
+      assert_empty nodes.last.heads
+      assert_equal "1", client(*nodes).publish("a", "b", once: "k").id
+    end
+    assert_equal "1", client(server { "-ERR\r\n" }, server { [200, OK] }).publish("a", "b").id
+  end
+
+  def test_only_handshake_alerts_allow_a_repeat
+    { "certificate required" => true, "unknown ca" => true, "internal error" => false,
+      "bad record mac" => false }.each do |alert, is_safe|
+      error = OpenSSL::SSL::SSLError.new("SSL_read: tlsv1 alert #{alert}")
+      assert_equal is_safe, Waxwing.const_get(:Faults).unprocessed?(error), alert
+    end
+  end
+
+  def test_each_process_keeps_a_random_node
+    nodes = Array.new(3) { |number| server { [200, %({"keys":#{number}})] } }
+    list = nodes.map { _1.url.delete_prefix("http://") }.join("+")
+    app = VECTORS["without_tls"].sub(/,http=[^,]+/, ",http=#{list}")
+    (inherited = Waxwing::Http.new(app:)).count("a")
+    clients = -> { [inherited, inherited, Waxwing::Http.new(app:)] }
+    chosen = Array.new(20) do
+      child = fork { exit!(clients.call.map { _1.count("a") }.uniq.then { _1.one? ? _1[0] : 9 }) }
+      Process.wait2(child).last.exitstatus
+    end
+    assert_empty chosen - [0, 1, 2]
+    assert_operator chosen.uniq.size, :>, 1
+    nodes.each_index { assert_equal _1, client(*nodes.rotate(_1), app:).count("a") }
   end
 
   def test_incomplete_publish_reaches_the_next_node

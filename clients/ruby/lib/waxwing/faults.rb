@@ -27,6 +27,8 @@ module Waxwing
     ENDED = ["the connection ended before the answer",
              "the node may be restarting, so try again; if the error stays, write https:// for " \
              "a port with TLS, or #{PORT}"].freeze
+    CUT = ["the answer is cut or malformed", ENDED.last].freeze
+    NO_HTTP = ["the port does not speak plain HTTP", "write https://, or #{PORT}"].freeze
     # The reason and the next step, by OpenSSL's message.
     OF_TLS = {
       /hostname/ => ["the certificate is for another name",
@@ -41,6 +43,10 @@ module Waxwing
       /wrong version|record layer|packet length/ =>
         ["the port uses no TLS", "write http://, or check the port"]
     }.freeze
+    # The alerts that end a handshake. Any other one can follow a request that a node has read.
+    TLS_REFUSAL = /alert.*(certificate|unknown ca|handshake|access denied|decrypt error)/
+    # A first line that is neither empty nor the start of an HTTP answer.
+    OTHER_PROTOCOL = %r{\Awrong status line: "(?!HTTP/|")}
     # What haproxy, Envoy and Traefik answer with the status 503 if they have no node.
     NO_SERVER = /No server is available|no healthy upstream|no available server/
 
@@ -77,8 +83,8 @@ module Waxwing
 
     # Whether the other side has refused TLS, or does not speak HTTP. So nothing was published.
     def unprocessed?(error)
-      error.is_a?(Net::HTTPBadResponse) && error.message.include?("wrong status line") ||
-        error.is_a?(OpenSSL::SSL::SSLError) && error.message.include?("alert")
+      error.is_a?(Net::HTTPBadResponse) && error.message.match?(OTHER_PROTOCOL) ||
+        error.is_a?(OpenSSL::SSL::SSLError) && error.message.match?(TLS_REFUSAL)
     end
 
     # Whether a node or a proxy is missing or not ready, as during a restart.
@@ -106,8 +112,7 @@ module Waxwing
                                          error.message.match?(it)
                                        end&.last || ENDED
       when EOFError, Errno::ECONNRESET, Errno::EPIPE then ENDED
-      when Net::HTTPBadResponse then ["the port does not speak plain HTTP",
-                                      "write https://, or #{PORT}"]
+      when Net::HTTPBadResponse then unprocessed?(error) ? NO_HTTP : CUT
       when Errno::ECONNREFUSED then ["connection refused", START]
       when Net::ReadTimeout, Net::WriteTimeout
         ["no answer in time, although the port accepts connections", "the node may hang; #{PORT}"]

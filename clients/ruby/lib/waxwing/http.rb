@@ -18,7 +18,8 @@ module Waxwing
     private_constant :HISTORY_SECONDS, :REMOVE_SECONDS, :ONCE_BYTES, :NAME_BYTES_MAX
 
     # - `app` replaces the value of WAXWING_APP. With "", the client ignores the variable.
-    # - `nodes` (WAXWING_URL, with commas) are tried in their order. Default: `waxwing dev`.
+    # - `nodes` (WAXWING_URL, with commas) are tried in their order. Default: `waxwing dev`. Each
+    #   process tries those of WAXWING_APP in a random order of its own.
     # - `key` (WAXWING_KEY) is a key or a token, and `key_file` (WAXWING_KEY_FILE) its file.
     # - `ca` (WAXWING_CA) is the file of the nodes' authority. `cert` and `cert_key` are for nodes
     #   that require a certificate. The client follows changes of all files.

@@ -13,8 +13,10 @@ module Waxwing
     NODE_NAME = "node.waxwing.internal"
     # Nodes read 16 KiB of headers.
     KEY_FORM = /\A[!-~]{0,12288}\z/
+    # Decides the order of the app's addresses, with the process id. Containers share their ids.
+    SEED = Random.new_seed
 
-    attr_reader :app, :addresses
+    attr_reader :app
 
     def initialize(nodes, app:, key:, key_file:, ca:, cert:, cert_key:)
       ca ||= variable("WAXWING_CA")
@@ -24,9 +26,15 @@ module Waxwing
       @app = App.find(app, configured: nodes.any? || has_key || ca)
       @app_key = @app&.key.to_s
       @pinned = @app && (!ca || (nodes.any? && !has_key)) ? @app.authorities : []
+      @is_shuffled = nodes.empty?
       @addresses = parse(nodes, secure: ca || @pinned.any? || @app&.public?)
       @addresses.each { check_destination(_1) } if @app && !has_key
       @tls = FromFiles.new({ ca:, cert:, cert_key: }) { tls_options(**_1) }
+    end
+
+    # The app's addresses have a random order, which all clients of a process share.
+    def addresses
+      @is_shuffled ? @addresses.shuffle(random: Random.new(SEED + Process.pid)) : @addresses
     end
 
     def key = @own_key.value.then { _1.empty? ? @app_key : _1 }

@@ -29,7 +29,6 @@ module Waxwing
 
     def initialize(settings, timeout)
       @settings = settings
-      @addresses = settings.addresses
       @connections = Connections.new(settings)
       @timeout = timeout
       @outage_until = 0.0
@@ -43,6 +42,7 @@ module Waxwing
         raise Error.new("the path has #{path.size} bytes, and nodes accept #{PATH_LENGTH_MAX}",
                         code: "uri_too_long", hint: "use a shorter topic, key, id or since")
       end
+      order_addresses
       request = Request.new(verb:, path:, body:, headers:, kind:, patience:)
       answer = kind == :keyed ? repeat(request) : first(request)
       @outage_until = 0.0
@@ -50,6 +50,12 @@ module Waxwing
     end
 
     private
+
+    # A forked process has an order of its own.
+    def order_addresses
+      @addresses = @settings.addresses unless @process == Process.pid
+      @process = Process.pid
+    end
 
     # Each address gets its share of the time. After temporary failures, a publish makes further
     # rounds, and the last one keeps half of the time.
@@ -151,10 +157,8 @@ module Waxwing
     end
 
     def value(address, response, request)
-      if response.is_a?(Net::HTTPSuccess)
-        return Faults.json(response.body.to_s) ||
-               raise(Error.new("#{address} has not answered like a node", hint: Faults::PORT))
-      end
+      return success(address, response.body.to_s, request) if response.is_a?(Net::HTTPSuccess)
+
       error = Faults.refusal(address, response)
       if request.kind != :repeatable && error.code.empty? && %w[502 503 504].include?(response.code)
         raise Faults.unknown_outcome(error.message, "see the log of the proxy")
@@ -163,6 +167,17 @@ module Waxwing
       raise Unreached, error if response.code == "503" && error.code != "outcome_unknown"
 
       raise error
+    end
+
+    # Net::HTTP returns the start of a cut answer without an error.
+    def success(address, body, request)
+      answer = Faults.json(body)
+      return answer if answer
+      if request.kind != :repeatable && (body.empty? || body.start_with?("{"))
+        raise Faults.unknown_outcome("#{address}: #{Faults::CUT.first}", Faults::CUT.last)
+      end
+
+      raise Error.new("#{address} has not answered like a node", hint: Faults::PORT)
     end
 
     # Lets later requests of all threads prefer the other addresses.
