@@ -920,6 +920,75 @@ def presence_moves_to_another_client(run: Run) -> None:
     equal(new.events("left"), ["room bob"])
 
 
+def track_ann_and(client: Client, own: str) -> None:
+    """Tracks ann's tab, and a user who shows whether a node has this client's presences."""
+    client("track tab room ann tab")
+    client(f"track own room {own} tab")
+
+
+def has_restored(client: Client, watcher: Client, own: str, joins: int = 1) -> None:
+    def has_joined() -> bool:
+        return len(watcher.events(f"joined room {own}")) == joins
+
+    wait_until(f"{own} is back", PATIENCE, has_joined)
+    client("update own back")  # Its answer follows those of all restoring tracks.
+
+
+def ann_stays_with(new: Client, old: Client, watcher: Client) -> None:
+    """Ann leaves only when both clients have ended her presence."""
+    earlier = watcher.events("left")
+    old("end tab 0")
+    old("end own 0")
+    wait_until("bob leaves", PATIENCE, lambda: "room bob" in watcher.events("left")[len(earlier) :])
+    equal(watcher.events("left room ann"), [])
+    new("update tab typing")
+    new("end tab 0")
+    watcher.expect("left room ann", seconds=15)
+
+
+@scenario
+def stalled_client_takes_no_presence_back(run: Run) -> None:
+    a, b = run.start("ab")
+    old, new = run.client(a), run.near_client(b)
+    new("watch room")
+    track_ann_and(old, "bob")
+    new.expect("joined room bob")
+    freeze(old.process.pid)
+    new("track tab room ann tab")
+    new.expect("left room bob", seconds=30 + PATIENCE)  # The linger of the session is over.
+    os.kill(old.process.pid, signal.SIGCONT)
+    has_restored(old, new, "bob", joins=2)
+    ann_stays_with(new, old, new)
+
+
+def restart_with_two_claims(run: Run, *, old_is_first: bool) -> None:
+    """The old client does not know that the new one has ann's presence, so both restore it."""
+    (a,) = run.start("a")
+    clients = {"bob": run.client(a), "cat": run.client(a)}
+    for own, client in clients.items():
+        track_ann_and(client, own)
+        freeze(client.process.pid)
+    a.kill()
+    a.start_again()
+    a.wait_ready()
+    watcher = run.near_client(a)
+    watcher("watch room")
+    for own in sorted(clients, reverse=not old_is_first):
+        os.kill(clients[own].process.pid, signal.SIGCONT)
+        has_restored(clients[own], watcher, own)
+    ann_stays_with(clients["cat"], clients["bob"], watcher)
+
+
+@scenario
+def last_restoring_client_takes_no_presence(run: Run) -> None:
+    restart_with_two_claims(run, old_is_first=False)
+
+
+@scenario
+def first_restoring_client_passes_its_presence_on(run: Run) -> None:
+    restart_with_two_claims(run, old_is_first=True)
+
+
 @scenario
 def newest_handle_owns_a_presence(run: Run) -> None:
     (a,) = run.start("a")
