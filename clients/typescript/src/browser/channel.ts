@@ -9,6 +9,7 @@ import type { Frames } from './frames.js';
 import { Holder } from './holder.js';
 import { JoinRequest, type JoinOptions, type Wishes } from './join.js';
 import { Message, type Details, type Gap } from './message.js';
+import { ANSWER_MS, CONNECTION_MS, Outbox, type Repeatable, type Reply } from './outbox.js';
 import { People, type Entries, type PeopleChange, type Person } from './people.js';
 import type { Channel, Socket } from './phoenix.js';
 import { covers, lowered, Position, raised } from './position.js';
@@ -21,6 +22,8 @@ export interface ChannelContext {
   frames: Frames;
   tokens: Tokens;
   storage: AppStorage;
+  /** Returns an idempotency key for an event. */
+  newKey(): string;
   /** Why there is no connection, once that is known. */
   problem(): WaxwingError | undefined;
   report(error: WaxwingError): void;
@@ -34,8 +37,8 @@ interface JoinReply extends HandlerResponse {
   reason?: string;
   /** Why the user is not online, or does not see others. */
   presence?: Refusal;
-  /** The node's `limits.frame` and time. */
-  waxwing?: { frame_max?: number; time?: number };
+  /** The node's `limits.frame` and time, and the events that the page may repeat. */
+  waxwing?: { frame_max?: number; time?: number; repeat?: Repeatable };
 }
 
 interface SharedWishes extends Wishes {
@@ -45,9 +48,6 @@ interface SharedWishes extends Wishes {
   isOfStarters: boolean;
 }
 
-/** How long the answer to an event may take, and how long an event waits for a connection. */
-const ANSWER_MS = 10_000;
-const CONNECTION_MS = 5000;
 /** So many refused joins have the pauses of phoenix.js. Later pauses double, up to a limit. */
 const QUICK_JOINS = 3;
 const PAUSE_MS_MAX = 60_000;
@@ -70,6 +70,7 @@ const OF_METADATA = ['metadata_too_large', 'invalid'];
 const WATCHES = ['none', 'count', 'list'] as const;
 
 export class SharedChannel {
+  readonly outbox: Outbox;
   /** The holder that has set its presence last is the last one. */
   private holders: Holder[] = [];
   private state: 'joining' | 'joined' | 'left' = 'joining';
@@ -110,10 +111,12 @@ export class SharedChannel {
     this.olderToken = context.tokens.text;
     this.stopRenewals = context.tokens.renewals.add((token) => context.frames.hasSent(token) || this.renew(token));
     const channel = (this.channel = context.socket.channel(topic, () => (this.request = newRequest())));
-    channel.onMessage = (event, payload, ref) => {
+    this.outbox = new Outbox(topic, { ...context, channel, unanswered: (event, wasSent) => this.unanswered(event, wasSent) });
+    channel.onMessage = (event, payload, ref, joinRef) => {
+      if (event === 'phx_reply') this.outbox.receive(ref as string, joinRef, payload as Reply);
       // Whatever arrives between two joins arrives again after the second one.
       if (channel.state === 'joined') this.receive(event, payload, ref ?? undefined);
-      else if (event === 'phx_reply') this.learn((payload as { response?: JoinReply }).response);
+      else if (event === 'phx_reply' && ref === channel.joinRef()) this.learn(payload as Reply);
       return payload;
     };
     // The answer to an event also counts after the channel has joined again.
@@ -123,6 +126,7 @@ export class SharedChannel {
     channel.rejoinTimer.timerCalc = (attempt) => this.longPause() ?? usualPause(attempt);
     channel.onError((error) => {
       if (error?.reason === 'token_expired') context.tokens.refuse(this.request.token);
+      if (error?.source === 'transport') this.outbox.disconnected();
       this.lost();
     });
     channel.onClose(() => {
@@ -165,6 +169,7 @@ export class SharedChannel {
   /** Rejects the waiting events, and drops the metadata. Returns whether there was metadata. */
   forgetUser(): boolean {
     const wasListed = this.listedHolder !== undefined;
+    this.outbox.clear();
     this.channel.pushBuffer.splice(0).forEach((push) => push.trigger('timeout', {}));
     this.holders.forEach((holder) => (holder.presence = holder.listed = undefined));
     return wasListed;
@@ -186,7 +191,8 @@ export class SharedChannel {
     if (this.state === 'joined') await this.pushPresence();
   }
 
-  push(event: string, payload: object): Promise<HandlerResponse> {
+  /** Sends a presence or a token. The next join carries both, so they need no repeat. */
+  private push(event: string, payload: object): Promise<HandlerResponse> {
     const body = bytesOf(payload)?.slice().buffer ?? payload;
     return new Promise((resolve, reject) => {
       const push = this.channel.push(event, body, this.state === 'joined' ? ANSWER_MS : CONNECTION_MS);
@@ -209,7 +215,10 @@ export class SharedChannel {
 
   private async wishes(user: string): Promise<SharedWishes> {
     const { holders } = this;
-    const starters = this.admits ? holders.filter(({ isNew }) => isNew) : [];
+    const waiting = this.admits ? holders.filter(({ isNew }) => isNew) : [];
+    // A join has one `since`, so holders that continue at different positions begin one after another.
+    const resumesAt = waiting.find((holder) => holder.resumesAt)?.resumesAt;
+    const starters = waiting.filter((holder) => holder.resumesAt === resumesAt);
     await Promise.all(holders.map(({ position }) => position.load(user)));
     const sinceOf = (some: Holder[]) => some.find(({ since }) => since !== undefined)?.since;
     return {
@@ -229,8 +238,8 @@ export class SharedChannel {
     if (error) waiting.forEach((holder) => holder.fail(error));
     if (this.channel.state !== 'joined') return;
     const { watch, self } = this.request.sent!;
-    const needsJoin = ({ options }: Holder) =>
-      (reply.position !== undefined && (options.since !== undefined || options.store)) ||
+    const needsJoin = ({ options, since }: Holder) =>
+      (reply.position !== undefined && (since !== undefined || options.store)) ||
       (options.self && !self) ||
       rankOf(options.watch) > rankOf(watch);
     if (waiting.some(needsJoin)) {
@@ -239,7 +248,7 @@ export class SharedChannel {
     }
     this.updatePresence();
     for (const holder of waiting) {
-      this.enter(holder, holder.options.since === undefined ? undefined : 'no_history');
+      this.enter(holder, holder.since === undefined ? undefined : 'no_history', this.position);
       if (online) holder.show(online.people, online.count, { joined: [], left: [] });
     }
   }
@@ -252,6 +261,7 @@ export class SharedChannel {
   /** `gap` is the reason why the holder may miss messages. */
   private enter(holder: Holder, gap: string | undefined, position?: string): void {
     if (holder.state === 'left') return;
+    if (holder.isNew && holder.wasAway && !holder.resumesAt) gap ??= 'reconnected';
     holder.isNew = false;
     holder.response = this.reply;
     holder.changeTo('joined');
@@ -268,6 +278,8 @@ export class SharedChannel {
     [this.refusals, this.error, this.removal] = [[], undefined, undefined];
     this.olderToken = this.withheld = undefined;
     this.position = position ?? before;
+    // Before the listeners, which can send newer events.
+    this.outbox.joined(this.request.token);
     if (goesBack) {
       admitted.forEach((holder) => (holder.floor = raised(holder.floor ?? before, before)));
       starters.forEach((holder) => (holder.floor = position));
@@ -347,9 +359,11 @@ export class SharedChannel {
     );
   }
 
-  /** Reads the reply to a join before phoenix.js sends the events that have waited for it. */
-  private learn(reply: JoinReply | undefined): void {
-    const { frame_max: frameMax, time } = reply?.waxwing ?? {};
+  /** Reads the reply to a join before the events that have waited for it are sent. */
+  private learn({ status, response }: Reply): void {
+    const reply = response as JoinReply | undefined;
+    const { frame_max: frameMax, time, repeat } = reply?.waxwing ?? {};
+    if (status === 'ok') this.outbox.announce(repeat);
     if (typeof frameMax !== 'number' || typeof time !== 'number') return;
     delete reply?.waxwing;
     this.context.frames.max = frameMax;
@@ -420,6 +434,7 @@ export class SharedChannel {
 
   /** A node delays a refusal by up to 4 s, so the waiting events get their full time for the next join. */
   private waitForNextToken(): void {
+    this.outbox.extendWait();
     this.channel.pushBuffer.forEach((push) => push.startTimeout());
   }
 
@@ -447,6 +462,7 @@ export class SharedChannel {
   private lost(): void {
     if (this.state === 'left') return;
     [this.state, this.sentPresence] = ['joining', undefined];
+    this.outbox.lost();
     this.holders.forEach((holder) => holder.changeTo('joining'));
   }
 
@@ -455,6 +471,7 @@ export class SharedChannel {
     const { holders } = this;
     [this.state, this.holders, this.removal] = ['left', [], undefined];
     this.stopRenewals();
+    this.outbox.clear();
     this.context.onLeft();
     holders.forEach((holder) => holder.changeTo('left'));
   }

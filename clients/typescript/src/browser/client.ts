@@ -13,7 +13,7 @@ import { Socket } from './phoenix.js';
 import { platform } from './platform.js';
 import { Room, type AnyEvents } from './room.js';
 import type { TokenSource } from './source.js';
-import { memoryStorage, pageStorage, storedTab, type AppStorage } from './storage.js';
+import { memoryStorage, pageStorage, randomText, storedTab, type AppStorage } from './storage.js';
 import { onWake, within } from './time.js';
 import { Tokens } from './tokens.js';
 
@@ -70,6 +70,9 @@ export class Client {
   private readonly hasFixedToken: boolean;
   private tab: string | undefined;
   private connections = 0;
+  /** The two parts of an idempotency key. */
+  private keyPrefix: string | undefined;
+  private keys = 0;
   private stopWaking: (() => void) | undefined;
   private state: 'new' | 'open' | 'closed' = 'new';
 
@@ -128,6 +131,7 @@ export class Client {
       frames: this.frames,
       tokens: this.tokens,
       storage: this.storage,
+      newKey: () => `once:${(this.keyPrefix ??= randomText())}:${(this.keys += 1)}`,
       problem: () => this.outage.problem,
       report: (error) => this.report(error),
       onLeft: () => this.channels.delete(topic),
@@ -218,8 +222,12 @@ export class Client {
   /** Observes each attempt to connect. */
   private observe(socket: Socket): void {
     const connect = socket.connect.bind(socket);
+    // phoenix.js does not report this to a channel that it has lost before, as in a drain.
+    const disconnected = () => this.channels.forEach(({ outbox }) => outbox.disconnected());
+    socket.onClose(() => socket.isConnected() || disconnected());
     socket.connect = () => {
       if (this.state !== 'open' || socket.isConnected()) return;
+      disconnected();
       this.failover.next();
       this.outage.attempt();
       try {

@@ -4,7 +4,7 @@ import type { JoinOptions } from './join.js';
 import { Listeners } from './listeners.js';
 import type { Gap, Message } from './message.js';
 import type { PeopleChange, Person } from './people.js';
-import { covers, type Position } from './position.js';
+import { covers, raised, type Position } from './position.js';
 
 /**
  * The state of a room.
@@ -35,6 +35,9 @@ export class Holder {
   listed: object | undefined;
   /** The holder needs no message up to this position, if the channel reads them for another holder. */
   floor: string | undefined;
+  /** Whether the holder continues an earlier one, and at which position, if the topic has history. */
+  wasAway = false;
+  resumesAt: string | undefined;
   private hasList = false;
 
   constructor(
@@ -47,6 +50,12 @@ export class Holder {
   /** Where the holder begins. */
   get since(): string | number | undefined {
     return this.position.current ?? this.options.since;
+  }
+
+  /** Lets this new holder begin after the last message of an earlier one. */
+  continueAfter({ isNew, wasAway, floor, position: { current } }: Holder): void {
+    this.wasAway = wasAway || !isNew;
+    if (this.wasAway) this.resumesAt = this.position.current = current && floor ? raised(current, floor) : current;
   }
 
   /** `mark` is the id of a message, or else the position after it. */

@@ -9,7 +9,8 @@
  *
  * The package contains phoenix.js. `Client` owns the connection, and `SharedChannel` is a topic on it,
  * with one `Holder` for each `Room`. `Tokens` keeps a valid token, `Position` knows which messages a
- * page has, `Failover` chooses the address, and `Outage` explains why no node answers.
+ * page has, `Outbox` repeats its events, `Failover` chooses the address, and `Outage` explains why no
+ * node answers.
  */
 export type { Address } from './address.js';
 export { connect, type Client, type ConnectOptions } from './client.js';

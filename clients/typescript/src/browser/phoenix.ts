@@ -17,17 +17,20 @@ export interface Channel {
   /** The events that wait for the join. */
   readonly pushBuffer: Push[];
   /** Receives every event before the callbacks of `on`, and returns the payload. */
-  onMessage: (event: string, payload: unknown, ref?: string | Details | null) => unknown;
+  onMessage: (event: string, payload: unknown, ref?: string | Details | null, joinRef?: string) => unknown;
   /** Whether an event is for this channel, and not for an earlier join. */
   isMember: (topic: string, event: string, payload: unknown, joinRef?: string | null) => boolean;
   /** `timerCalc` returns the pause before an attempt to join again, counted from 1. */
   readonly rejoinTimer: { timerCalc(attempt: number): number; scheduleTimeout(): void };
   join(): Push;
+  /** The `ref` of the last join. */
+  joinRef(): string;
   /** Sends the join again. The channel must have the state `errored`. */
   rejoin(): void;
   leave(): Push;
   push(event: string, payload: object, timeout: number): Push;
-  onError(callback: (reason: { reason?: string } | undefined) => void): void;
+  /** `source` is `transport` if the socket has closed. */
+  onError(callback: (reason: { reason?: string; source?: string } | undefined) => void): void;
   onClose(callback: () => void): void;
 }
 
@@ -52,6 +55,8 @@ export interface Socket {
   endPoint: string;
   getLongPollTransport(): unknown;
   channel(topic: string, payload: () => object): Channel;
+  makeRef(): string;
+  push(message: Outgoing, channel: Channel): void;
   /** Makes all channels join again. */
   triggerChanError(): void;
   connect(): void;
@@ -61,6 +66,7 @@ export interface Socket {
   isConnected(): boolean;
   connectionState(): string;
   onOpen(callback: () => void): void;
+  onClose(callback: () => void): void;
   onMessage(callback: (message: Outgoing) => void): void;
 }
 

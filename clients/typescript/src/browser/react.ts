@@ -121,6 +121,7 @@ function useLatest<Value>(value: Value): { readonly current: Value } {
 /**
  * Holds a room while the component is mounted. `listen` adds listeners, which can `set` the first
  * result. `since` and `store` count when the hook joins, so a time of the render can be `since`.
+ * `<Activity>` ends the effects of a component and keeps its state, so the next room continues the last.
  */
 function useJoin<Events extends object, Meta extends object, Value>(
   topic: string | null | undefined,
@@ -137,12 +138,19 @@ function useJoin<Events extends object, Meta extends object, Value>(
   const key = useMemo(() => ({}), [client, topic, watch, self, resets]);
   const [result, setResult] = useState<{ key: object; value: Value }>();
   const joined = useRef<Room<Events, Meta>>(undefined);
+  const last = useRef<{ key: object; room: Room<Events, Meta> }>(undefined);
   // Each render makes a new object with the same content.
   const presence = JSON.stringify(options.presence);
   const tracked = useRef(presence);
   useEffect(() => {
     if (!hasTopic(topic)) return undefined;
     const room = (joined.current = client.join<Events, Meta>(topic, options));
+    if (last.current?.key === key) {
+      // Applications have no access to a holder.
+      room['holder'].continueAfter(last.current.room['holder']);
+      setResult(undefined);
+    }
+    last.current = { key, room };
     tracked.current = presence;
     const stops = listen(room, (value) => setResult({ key, value }));
     return () => {

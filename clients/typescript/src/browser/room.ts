@@ -91,7 +91,9 @@ export class Room<Events extends object = AnyEvents, Meta extends object = Recor
 
   /**
    * Sends an event to the others in the room, or to the handler of the topic. Returns the handler's
-   * response, or an empty object if there is no handler.
+   * response, or an empty object if there is no handler. The client repeats an event that history keeps
+   * after a lost connection, for up to 4 minutes, and it arrives once. After an error with the code
+   * `outcome_unknown`, the event may or may not have arrived.
    */
   async send<Name extends keyof Events & string>(event: Name, payload?: Events[Name]): Promise<HandlerResponse> {
     checkText('event', event);
@@ -99,7 +101,7 @@ export class Room<Events extends object = AnyEvents, Meta extends object = Recor
       const hint = this.error?.message ?? 'join it again';
       throw new WaxwingError('closed', `${this.topic}: the page has left this room`, hint, this.topic);
     }
-    return this.channel.push(event, payload === undefined ? {} : (payload as object));
+    return this.channel.outbox.send(event, payload === undefined ? {} : (payload as object));
   }
 
   /** Lists the user as online, or changes the metadata. */

@@ -57,7 +57,7 @@ export async function storedTab(storage: AppStorage, name = 'tab'): Promise<stri
 }
 
 /** 32 random characters. React Native has no `crypto`. */
-function randomText(): string {
+export function randomText(): string {
   const bytes = new Uint8Array(16);
   if (platform.crypto) platform.crypto.getRandomValues(bytes);
   else bytes.forEach((_, at) => (bytes[at] = Math.floor(Math.random() * 256)));

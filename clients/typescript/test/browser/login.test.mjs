@@ -106,8 +106,8 @@ test('login', { concurrency: true }, (parent) => Promise.all([
     const client = pageOf(context, tokenOf('ann'));
     const rooms = [await enter(client, 'room:5', { presence: {} }), await enter(client, 'room:5')];
     rooms[0].leave();
-    // This event times out after the untrack.
-    const later = rooms[1].send('chat');
+    // This presence times out after the untrack.
+    const later = rooms[1].track({});
     rooms[1].leave();
     await assert.rejects(later, { code: 'outcome_unknown' });
     assert.deepEqual(client.problems.filter(({ message }) => /untrack/.test(message)), []);

@@ -1,5 +1,5 @@
 // The application of react.test.mjs, for the server and for the browser. Three components share a topic.
-import { createElement as h, StrictMode, useEffect, useState } from 'react';
+import { Activity, createElement as h, StrictMode, useEffect, useState } from 'react';
 import { useEvent, usePeople, useRoom, WaxwingProvider } from 'waxwing-client/react';
 
 function Status({ topic, seat }) {
@@ -19,12 +19,22 @@ function Chat({ topic }) {
   return h('button', { id: 'chat', onClick: () => send('chat', { text: 'hi' }) }, `[${lines.join(' ')}]`);
 }
 
+/** `<Activity>` keeps the lines while it hides them. */
+function Log({ id, topic, options }) {
+  const [lines, setLines] = useState([]);
+  const add = (line) => setLines((before) => [...before, line]);
+  const { state } = useRoom(topic, { ...options, onGap: () => add('gap') });
+  useEvent(topic, 'chat', ({ text }) => add(text), options);
+  return h('p', { id }, [state, ...lines].join(' '));
+}
+
 /** A test changes the page with `globalThis.change`. */
 export function App({ client, topic }) {
-  const [props, setProps] = useState({ topic, seat: 'n', hasChat: false });
+  const [props, setProps] = useState({ topic, seat: 'n', hasChat: false, logs: [], hidden: [] });
   useEffect(() => {
     globalThis.change = (changed) => setProps((before) => ({ ...before, ...changed }));
   }, []);
   const parts = [h(Status, props), h(People, props), props.hasChat && h(Chat, props)];
-  return h(StrictMode, null, h(WaxwingProvider, { client }, ...parts));
+  const logs = props.logs.map((log) => h(Activity, { key: log.id, mode: props.hidden.includes(log.id) ? 'hidden' : 'visible' }, h(Log, log)));
+  return h(StrictMode, null, h(WaxwingProvider, { client }, ...parts, logs));
 }

@@ -96,6 +96,43 @@ test('components share a topic while they are mounted', { skip }, async (context
   assert.deepEqual(problems, []);
 });
 
+for (const [name, ownTopic] of [['alone', 'room:other'], ['beside a visible component']]) {
+  test(`hidden components continue at their positions, ${name}`, { skip }, async () => {
+    const topic = `history:${randomUUID()}`;
+    const say = (text) => publish(cluster, topic, JSON.stringify({ text }), 'chat');
+    const { page, problems, shows, change } = await open(ownTopic ?? topic, tokenOf('ann'));
+    const hide = async (...hidden) => {
+      await change({ hidden });
+      for (const id of hidden) await page.locator(`#${id}`).waitFor({ state: 'hidden' });
+    };
+    await shows('#state', 'joined');
+    await change({ logs: [{ id: 'late', topic, options: { since: 20 } }, { id: 'early', topic }] });
+    await shows('#early', 'joined');
+    await say('1');
+    await shows('#early', 'joined 1');
+    await hide('early');
+    await say('2');
+    await shows('#late', 'joined 1 2');
+    await hide('early', 'late');
+    await say('3');
+    await hide();
+    await say('4');
+    for (const id of ['#early', '#late']) await shows(id, 'joined 1 2 3 4');
+    assert.deepEqual(problems, []);
+  });
+}
+
+test('hidden component without history reports a gap', { skip }, async () => {
+  const { page, shows, change } = await open('room:other', tokenOf('ann'));
+  await shows('#state', 'joined');
+  await change({ logs: [{ id: 'log', topic: `room:${randomUUID()}` }] });
+  await shows('#log', 'joined');
+  await change({ hidden: ['log'] });
+  await page.locator('#log').waitFor({ state: 'hidden' });
+  await change({ hidden: [] });
+  await shows('#log', 'joined gap');
+});
+
 test('hooks join as the next user after reset', { skip }, async () => {
   const { page, shows, change } = await open(`history:${randomUUID()}`, tokenOf('ann'));
   await shows('#people', 'ann:n');
