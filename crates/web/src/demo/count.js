@@ -1,44 +1,67 @@
-// Counts lost messages. The window publishes numbers, one after another, and subscribes to them.
-// A number is lost if the cluster has confirmed it, and a later one has arrived without it.
+// Counts lost messages: those that this window sends through its socket, and that do not come back.
+// They are its chat messages, and numbers that it sends all the time.
 import { $, setText } from './elements.js';
 
 const PAUSE_MS = 200;
-const ANSWER_MS = 10_000;
+// Longer than the window needs to replace a frozen node.
+const RETURN_MS = 60_000;
 
-export async function countLost(client, token, windowId) {
-  const topic = `count:${windowId}`;
-  const numbers = client.join(topic, { watch: 'none' });
-  const awaited = new Set();
-  let received = 0;
+const lost = new Set();
+
+function showLost() {
+  setText($('lost'), lost.size);
+  $('lost').classList.toggle('some', lost.size > 0);
+}
+
+// The numbered messages of one topic that have not come back. Such a message is lost if its send has
+// failed, if a later one has come back, or a minute after a node has confirmed it.
+export class Awaited {
+  #messages = new Map();
+
+  add(number, sending) {
+    const message = {};
+    this.#messages.set(number, message);
+    const lose = () => {
+      if (this.#messages.has(number)) lost.add(message);
+      showLost();
+    };
+    sending.then(() => setTimeout(lose, RETURN_MS), lose);
+  }
+
+  arrive(number) {
+    lost.delete(this.#messages.get(number));
+    this.#messages.delete(number);
+    for (const [earlier, message] of this.#messages) if (earlier < number) lost.add(message);
+    showLost();
+  }
+
+  // The window leaves the topic, so it can't learn what becomes of the rest.
+  forget() {
+    this.#messages.clear();
+  }
+}
+
+let [sent, received] = [0, 0];
+
+// Sends numbers until the room is left, also while the window has no socket.
+export function sendNumbers(client, windowId) {
+  const numbers = client.join(`count:${windowId}`, { watch: 'none', self: true });
+  const awaited = new Awaited();
   numbers.on('number', ({ number }) => {
-    awaited.delete(number);
+    awaited.arrive(number);
     received += 1;
-    const lost = [...awaited].filter(earlier => earlier < number).length;
     setText($('received'), received.toLocaleString('en'));
-    setText($('lost'), lost);
-    $('lost').classList.toggle('some', lost > 0);
   });
-  await new Promise(resolve => numbers.onState(state => state === 'joined' && resolve()));
 
-  let bearer;
-  async function publish(number) {
-    bearer ??= await token();
-    const response = await fetch(`v1/topics/${topic}/publish?confirm=cluster`, {
-      method: 'POST',
-      headers: { authorization: `Bearer ${bearer}`, 'waxwing-event': 'number' },
-      body: JSON.stringify({ number }),
-      signal: AbortSignal.timeout(ANSWER_MS),
-    });
-    if (response.status === 401) bearer = undefined;
-    await response.arrayBuffer();
-    return response.ok;
+  function send() {
+    sent += 1;
+    awaited.add(sent, numbers.send('number', { number: sent }));
   }
-
-  // This continues while the window has no socket.
-  for (let number = 1; ; number += 1) {
-    awaited.add(number);
-    const isConfirmed = await publish(number).catch(() => false);
-    if (!isConfirmed) awaited.delete(number);
-    await new Promise(resolve => setTimeout(resolve, PAUSE_MS));
-  }
+  let timer;
+  numbers.onState(state => {
+    if (state === 'joined') timer ??= setInterval(send, PAUSE_MS);
+    if (state !== 'left') return;
+    clearInterval(timer);
+    awaited.forget();
+  });
 }

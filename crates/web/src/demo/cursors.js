@@ -4,8 +4,9 @@ import { $, colored, fromTemplate } from './elements.js';
 // A connection may send 100 events per second.
 const PAUSE_MS = 40;
 
-export function shareCursors(room, windowId) {
-  let latest, timer;
+// Returns a function that takes the room, and the next one after a change of the name.
+export function shareCursors(windowId) {
+  let room, latest, timer;
   function send(position) {
     latest = position;
     timer ??= setTimeout(() => {
@@ -32,21 +33,27 @@ export function shareCursors(room, windowId) {
     const box = (area && $(area) || document.body).getBoundingClientRect();
     shape.style.translate = `${box.left + x * box.width}px ${box.top + y * box.height}px`;
   }
-  room.on('cursor', ({ window: id, area, x, y }, { sender = '' }) => {
+  function showCursor({ window: id, area, x, y }, { sender = '' }) {
     if (id === windowId) return;
     const shape = cursors.get(id)?.shape ?? colored(fromTemplate('cursor'), sender);
     shape.lastChild.textContent = sender;
     cursors.set(id, { shape, area, x, y });
     place(cursors.get(id));
     if (!shape.isConnected) $('cursors').append(shape);
-  });
-  room.onPeople(people => {
+  }
+  function removeAbsent(people) {
     const online = people.flatMap(({ presences }) => presences.map(({ meta }) => meta.window));
     for (const [id, { shape }] of cursors) {
       if (!online.includes(id) && cursors.delete(id)) shape.remove();
     }
-  });
+  }
   const placeAll = () => cursors.forEach(place);
   for (const name of ['scroll', 'resize']) addEventListener(name, placeAll);
   new ResizeObserver(placeAll).observe($('cluster'));
+
+  return joined => {
+    room = joined;
+    room.on('cursor', showCursor);
+    room.onPeople(removeAbsent);
+  };
 }

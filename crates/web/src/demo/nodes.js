@@ -14,11 +14,15 @@ const HINTS = {
 // The token is in the fragment, which browsers send to no server.
 const headers = () => ({ 'waxwing-dev-token': /\bdev=([\w-]+)/.exec(location.hash)?.[1] ?? '' });
 
-export async function showNodes(room, user, windowId) {
+// Returns a function that takes the room and the name, and the next ones after a change of the name.
+export function showNodes(windowId) {
+  let room, user;
   let nodes = [];
 
   function showState() {
-    const here = nodes.findLast(({ windows }) => windows.includes(windowId));
+    // The connection to a stopped node ends some time after the window has moved.
+    const connected = nodes.filter(({ windows }) => windows.includes(windowId));
+    const here = connected.findLast(({ state }) => state === 'ready') ?? connected.at(-1);
     const isOnline = room.state === 'joined';
     setText($('state'), isOnline ? `Connected${here ? ` to node ${here.name}` : ''}` : 'Connecting');
     $('state').classList.toggle('online', isOnline);
@@ -57,17 +61,22 @@ export async function showNodes(room, user, windowId) {
     const answer = await response.json();
     nodes = answer.nodes;
     for (const node of nodes) showNode(node, answer.has_token);
-    const status = nodes.find(({ state }) => state === 'ready');
-    $('status-page').hidden = !status;
-    if (status) $('status-page').href = `http://${location.hostname}:${status.http_port}/${location.hash}`;
+    $('status-page').hidden = !nodes.some(({ state }) => state === 'ready');
+    $('status-page').href = `status-page/${location.hash}`;
     return answer.has_token ? HINTS.buttons : HINTS.token;
   }
 
-  room.onState(showState);
-  for (let hint; hint !== HINTS.absent; await new Promise(resolve => setTimeout(resolve, PAUSE_MS))) {
-    hint = await update().catch(() => HINTS.ended);
+  async function poll() {
+    const hint = await update().catch(() => HINTS.ended);
     setText($('hint'), hint);
     $('another').href = location.href;
     showState();
+    if (hint !== HINTS.absent) setTimeout(poll, PAUSE_MS);
   }
+  poll();
+
+  return (joined, name) => {
+    [room, user] = [joined, name];
+    room.onState(showState);
+  };
 }
