@@ -33,8 +33,9 @@ type Client struct {
 	mu        sync.Mutex
 	changed   signal // a stream has started, ended, become idle or got space
 	random    *rand.Rand
-	endpoints []string // the addresses that the nodes report
-	failure   error    // why the last try to connect has failed
+	endpoints []string      // the addresses that the nodes report
+	conns     []*connection // of the streams, the newest last
+	failure   error         // why the last try to connect has failed
 	isClosed  bool
 
 	session   session

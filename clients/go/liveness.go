@@ -22,6 +22,8 @@ type liveness struct {
 	checks, silentChecks int
 	checked              time.Time // by the wall clock, which also runs while the machine sleeps
 	hasThawed            bool
+	hasAnswer            bool // a frame has arrived since the last ping
+	traffic              traffic
 }
 
 func newPing() *pb.Request {
@@ -43,15 +45,18 @@ func (s *stream) keepAlive() {
 
 func (s *stream) check() {
 	s.noticeThaw()
+	hasBytes := s.traffic.hasBytes.Swap(false) && !s.conn.hasSeveralNodes
 	// A stream that the client does not read may be silent.
-	if s.silentChecks++; s.socket.hasSessionBytes.Swap(false) || !s.hasRoomToHold() {
+	if s.silentChecks++; hasBytes || !s.hasRoomToHold() {
 		s.silentChecks = 0
 	}
 	if s.checks++; s.silentChecks >= silentChecksMax {
 		s.finish(ErrNoNode.with("no answer within %v", silenceMax))
 	} else if s.checks%2 == 0 && s.isOpen() {
-		s.fence()
-		s.socket.notePing()
+		if s.fence(); s.hasAnswer {
+			s.traffic.earlierCalls.Store(s.conn.socket.calls.Load())
+		}
+		s.hasAnswer = false
 	}
 }
 

@@ -19,6 +19,8 @@ const (
 	repeatMax   = 20 * time.Second // the longest one of a repeat
 	// A move can wait longer for the old node than the new one waits for the hello.
 	lateHello = "no_hello"
+	// The connection has reached limits.streams, so the next try opens another one.
+	fullConnection = "too_many_streams"
 	// After a GoAway with this reason, a round tries only the target at first. The old node serves
 	// the client meanwhile.
 	rebalance = "rebalance"
@@ -117,7 +119,7 @@ func (r *round) fail(s *stream, err error, mayRepeat bool) {
 	if s.isReached || s.repeat == 0 && !r.hasAnswer[s.address] {
 		r.failures[s.address], r.hasAnswer[s.address] = err, s.isReached
 	}
-	if mayRepeat && hasCode(err, lateHello) {
+	if mayRepeat && hasCode(err, lateHello, fullConnection) {
 		r.untried = append([]string{s.address}, r.untried...)
 	}
 	if len(r.untried) > 0 {
@@ -132,7 +134,7 @@ func (r *round) failure(cause error) error {
 		err := r.failures[address]
 		for _, s := range r.tries {
 			if err == nil && s.address == address {
-				err = s.socket.lateStep()
+				err = s.conn.socket.lateStep()
 			}
 		}
 		if err == nil {

@@ -185,8 +185,8 @@ func (c *Client) query(ctx context.Context, method string, in, out proto.Message
 				return err
 			}
 		}
-		s.socket.queries.Add(1)
-		conn, keyed := either(s.queryConn, s.conn), c.withKey(ctx)
+		s.conn.socket.calls.Add(1)
+		conn, keyed := either(s.queryConn, s.conn.ClientConn), c.withKey(ctx)
 		c.unlocked(func() {
 			err = conn.Invoke(keyed, "/waxwing.v1."+method, in, out, grpc.Trailer(&trailer))
 		})

@@ -32,7 +32,7 @@ func newScript(t *testing.T, keys ...string) script {
 
 func (c script) resume() *stream {
 	s := &stream{
-		client: c.client, cancel: func() {}, receive: c.client.receive, isHolding: true,
+		client: c.client, conn: &connection{}, cancel: func() {}, receive: c.client.receive, isHolding: true,
 		welcome: &pb.Welcome{Resumed: true}, frameMax: frameBytesMax, pending: map[uint64]*request{},
 	}
 	c.client.restorePresences(s)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,28 +41,45 @@ type socket struct {
 	skipped  int
 	onGoAway func()
 
-	step                                  atomic.Int32
-	isWatched, hasSessionBytes, hasGoAway atomic.Bool
+	step                 atomic.Int32
+	isWatched, hasGoAway atomic.Bool
+	calls                atomic.Uint32 // streams and queries that have begun
 
-	// The answer to a ping can wait behind the answers to earlier queries, so their bytes count as
-	// the session's. Later queries don't, because a proxy may send them to another node.
-	queries, earlierQueries atomic.Uint32
-	hasAnswer               atomic.Bool // the session's own stream has received bytes since the last ping
+	mu       sync.Mutex
+	watchers map[*traffic]bool
 }
 
-func (s *socket) notePing() {
-	if s.hasAnswer.Swap(false) {
-		s.earlierQueries.Store(s.queries.Load())
+// traffic shows a stream that its node is alive. The answer to a ping can wait behind the bytes of
+// earlier calls. Later calls show nothing, because a proxy may send them to another node.
+type traffic struct {
+	earlierCalls atomic.Uint32 // before the oldest unanswered ping
+	hasBytes     atomic.Bool
+}
+
+func (s *socket) watch(t *traffic) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.watchers == nil {
+		s.watchers = map[*traffic]bool{}
 	}
+	t.earlierCalls.Store(s.calls.Load())
+	s.watchers[t] = true
 }
 
-// noteData takes bytes of a stream. The session has the stream 1, and queries have 3, 5 and so on.
+func (s *socket) unwatch(t *traffic) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.watchers, t)
+}
+
+// noteData takes bytes of a stream. The calls have the streams 1, 3, 5 and so on.
 func (s *socket) noteData(stream uint32) {
-	if stream == 1 {
-		s.hasAnswer.Store(true)
-	}
-	if stream/2 <= s.earlierQueries.Load() {
-		s.hasSessionBytes.Store(true)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for t := range s.watchers {
+		if stream/2 < t.earlierCalls.Load() {
+			t.hasBytes.Store(true)
+		}
 	}
 }
 

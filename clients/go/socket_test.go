@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestSocketReportsOnlySessionDataAndGoAway(t *testing.T) {
+func TestSocketReportsOnlyEarlierDataAndGoAway(t *testing.T) {
 	c := &cluster{T: t}
 	frame := func(kind, stream byte) []byte {
 		return append([]byte{0, 1, 4, kind, 0, 0, 0, 0, stream}, bytes.Repeat([]byte{goAwayFrame}, 260)...)
@@ -29,12 +29,14 @@ func TestSocketReportsOnlySessionDataAndGoAway(t *testing.T) {
 				node.Write(all)
 				node.Close()
 			}()
-			s := &socket{onGoAway: func() {}}
+			s, seen := &socket{onGoAway: func() {}}, &traffic{}
+			s.calls.Add(1)
+			s.watch(seen)
 			conn, err := s.watched(client, nil)
 			for err != io.EOF {
 				_, err = conn.Read(make([]byte, size))
 			}
-			c.equal([]bool{s.hasSessionBytes.Load(), s.hasGoAway.Load()}, []bool{row.hasBytes, row.hasGoAway})
+			c.equal([]bool{seen.hasBytes.Load(), s.hasGoAway.Load()}, []bool{row.hasBytes, row.hasGoAway})
 		}
 	}
 }

@@ -1,4 +1,4 @@
-// One stream to a node. Each has its own connection, so a load balancer can choose another node.
+// One stream to a node. Its end leaves the other streams of its connection open.
 
 package waxwing
 
@@ -44,8 +44,7 @@ type stream struct {
 	client       *Client
 	address      string
 	repeat       int // 0 for the first try of the address
-	socket       *socket
-	conn         *grpc.ClientConn
+	conn         *connection
 	queryConn    *grpc.ClientConn // see session.hasProxy
 	rpc          grpc.ClientStream
 	cancel       context.CancelFunc
@@ -106,15 +105,13 @@ func (c *Client) dial(address string, repeat int) *stream {
 	life, cancel := context.WithCancel(metadata.AppendToOutgoingContext(c.withKey(c.life), earlyFrame, "1"))
 	s := &stream{client: c, address: address, repeat: repeat, cancel: cancel, frameMax: frameBytesMax}
 	s.pending, s.receive, s.receiveBatch = map[uint64]*request{}, func(*pb.Event) {}, func(batch) {}
-	s.socket = &socket{skipped: repeat, onGoAway: func() { c.spawn(s.followProxy) }}
 	limit := c.options.Timeout
 	if limit < tryMin {
 		limit = tryMin
 	} else if repeat > 0 && limit > repeatMax {
 		limit = repeatMax
 	}
-	conn, err := c.newConn(address, s.socket, limit+time.Second)
-	if s.conn = conn; err != nil {
+	if err := c.acquireConn(s, limit+time.Second); err != nil {
 		s.finish(err)
 		return s
 	}
@@ -122,16 +119,14 @@ func (c *Client) dial(address string, repeat int) *stream {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !s.isReached {
-			s.finish(s.socket.lateStep())
+			s.finish(s.conn.socket.lateStep())
 		}
 	})
 	c.spawn(func() {
 		s.finish(s.read(life))
 		timer.Stop()
-		for _, conn := range []*grpc.ClientConn{conn, s.queryConn} {
-			if conn != nil {
-				c.unlocked(func() { conn.Close() })
-			}
+		if c.releaseConn(s); s.queryConn != nil {
+			c.unlocked(func() { s.queryConn.Close() })
 		}
 	})
 	return s
@@ -378,7 +373,9 @@ func (s *stream) finish(failure error) {
 		return
 	}
 	s.isEnded, s.mustLeave, s.failure = true, true, failure
-	s.cancel()
+	if s.cancel(); failure != nil && failure != ErrClosed {
+		s.conn.isRetired = true
+	}
 	if s.hasBye && len(s.queue) == 0 && failure == nil {
 		s.setConfirmed(s.sent)
 	}
@@ -445,6 +442,7 @@ func (s *stream) sendFrame(encoded []byte, isLast bool) (err error) {
 func (s *stream) read(life context.Context) (err error) {
 	c, kind := s.client, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
 	var rpc grpc.ClientStream
+	s.conn.socket.calls.Add(1)
 	c.unlocked(func() {
 		rpc, err = s.conn.NewStream(life, kind, "/waxwing.v1.Session/Open", grpc.ForceCodec(rawCodec{}))
 	})
@@ -486,7 +484,7 @@ func (s *stream) read(life context.Context) (err error) {
 		} else if err != nil {
 			return statusError(err, rpc.Trailer())
 		}
-		s.silentChecks = 0
+		s.silentChecks, s.hasAnswer = 0, true
 		for _, next := range events {
 			if next.event != nil {
 				s.onEvent(next.event)
@@ -511,12 +509,14 @@ func (s *stream) onEvent(event *pb.Event) {
 	switch kind := event.Kind.(type) {
 	case *pb.Event_Welcome:
 		s.welcome, c.endpoints = kind.Welcome, kind.Welcome.Endpoints
+		s.conn.noteNode(s.welcome.Node)
+		s.conn.socket.watch(&s.traffic)
 		s.keepAlive()
 		// A proxy that allows one call for each connection would cause endless moves.
-		s.followsProxy = !s.socket.hasGoAway.Load()
+		s.followsProxy = !s.conn.socket.hasGoAway.Load()
 		c.changed.notify()
 	case *pb.Event_GoAway:
-		s.mustLeave, s.goAway = true, kind.GoAway
+		s.mustLeave, s.goAway, s.conn.isRetired = true, kind.GoAway, true
 		// A drain lists all other nodes, and a rebalance only its target.
 		if s.goAway.Reason != rebalance && len(s.goAway.Endpoints) > 0 {
 			c.endpoints = s.goAway.Endpoints

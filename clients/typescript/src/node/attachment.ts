@@ -3,9 +3,10 @@ import { WaxwingError } from '../errors.js';
 import { FRAME_MAX, frameTooLarge, reasonOf } from '../input.js';
 import { Liveness } from './liveness.js';
 import type { Losses } from './losses.js';
+import type { Pool } from './pool.js';
 import { methods } from './proto.js';
 import type { Event, GoAway, Hello, Reply, Request, ServerFrame, Welcome } from './proto.js';
-import { callError, CLIENT, Connection, late, nodeError, FLUSH } from './rpc.js';
+import { callError, CLIENT, late, nodeError, FLUSH, Traffic, type Connection } from './rpc.js';
 import type { Settings } from './settings.js';
 import { deferred, waitAtMost, type Deferred } from './time.js';
 import { encode, PREFIX, type DeepPartial } from './wire.js';
@@ -61,7 +62,7 @@ interface Hold {
 }
 
 /**
- * One connection of a session. It keeps the events of the node until `listen`. Answers do not wait
+ * One stream of a session. It keeps the events of the node until `listen`. Answers do not wait
  * for that.
  */
 export class Attachment {
@@ -84,6 +85,7 @@ export class Attachment {
 
   readonly connection: Connection;
   private stream?: ClientHttp2Stream;
+  private traffic?: Traffic;
   private drained?: Deferred<void>;
   private liveness?: Liveness;
   private hold?: Hold;
@@ -112,8 +114,10 @@ export class Attachment {
   constructor(
     readonly address: string,
     private readonly settings: Settings,
+    private readonly pool: Pool,
+    isRepeat = false,
   ) {
-    this.connection = new Connection(address, settings);
+    this.connection = pool.acquire(address, isRepeat);
   }
 
   /** Resolves when the stream has ended. */
@@ -139,6 +143,7 @@ export class Attachment {
   /** Opens the stream. A running node starts its response before the hello. */
   async connect(): Promise<void> {
     await this.connection.open();
+    if (this.hasEnded) throw new Unsent();
     const receive = ({ events }: ServerFrame) => events.forEach((event) => this.receive(event));
     const end = (error?: Error) => {
       if (!error && !this.hasEnded && this.hasSentBye && !this.isIgnored) this.confirmed = this.oneWay;
@@ -149,8 +154,9 @@ export class Attachment {
       this.drained?.resolve();
       this.drained = undefined;
     });
-    // A proxy that allows one call for each connection would cause endless moves.
-    this.connection.onGoAway(() => {
+    this.traffic = new Traffic(this.connection.lastStream);
+    this.connection.watchers.set(this.traffic, () => {
+      // A proxy that allows one call for each connection would cause endless moves.
       if (!this.isWelcome || this.goAway) return;
       this.isClosedByProxy = true;
       this.receive({ goAway: { reason: '', grace: null, endpoints: [] } });
@@ -167,11 +173,12 @@ export class Attachment {
 
   async hello(hello: DeepPartial<Hello>): Promise<Welcome> {
     if (this.hasEnded) return this.welcome.promise;
-    this.connection.takeSessionBytes(); // the early frame is no answer to the hello
+    const [{ connection }, traffic] = [this, this.traffic!];
+    traffic.takeBytes(false); // the early frame is no answer to the hello
     this.liveness = new Liveness({
-      hasHeard: () => this.connection.takeSessionBytes(),
+      hasHeard: () => traffic.takeBytes(this.isWelcome && connection.nodes.size === 1),
       ping: () => {
-        this.connection.notePing();
+        traffic.notePing(connection.lastStream);
         if (!this.hasSentBye) void this.ping();
       },
       thaw: () => this.holdRequests(),
@@ -357,16 +364,22 @@ export class Attachment {
     }
     this.pending.clear();
     this.stream?.destroy();
-    this.connection.close();
+    if (this.traffic) this.connection.watchers.delete(this.traffic);
+    if (error) this.connection.isRetired = true;
+    this.pool.release(this.connection);
     this.ended.resolve();
   }
 
   private receive(event: Event): void {
     if (event.welcome) {
       this.isWelcome = true;
+      if (this.connection.nodes.add(event.welcome.node).size > 1) this.connection.isRetired = true;
       return this.welcome.resolve(event.welcome);
     }
-    if (event.goAway) this.goAway = event.goAway;
+    if (event.goAway) {
+      this.goAway = event.goAway;
+      this.connection.isRetired = true;
+    }
     if (event.reply && !this.answer(event.reply)) return;
     if (this.listener) return this.listener(event);
     this.kept.push(event);

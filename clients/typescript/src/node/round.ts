@@ -7,6 +7,8 @@ import { shuffled } from '../shuffle.js';
 import { Attachment } from './attachment.js';
 import { NEXT_ADDRESS } from './dial.js';
 import { onAbort } from './ending.js';
+import type { Pool } from './pool.js';
+import { callError } from './rpc.js';
 import type { Settings } from './settings.js';
 import { deferred, waitAtMost } from './time.js';
 
@@ -52,6 +54,7 @@ export class Round {
   constructor(
     known: readonly string[],
     private readonly settings: Settings,
+    private readonly pool: Pool,
     old?: Attachment,
   ) {
     const addresses = new Set([...shuffled(old?.goAway?.endpoints ?? []), ...known]);
@@ -91,7 +94,8 @@ export class Round {
   private start(): void {
     const first = this.untried.shift();
     const address = first ?? this.addresses[this.repeats++ % this.addresses.length]!;
-    const next: Try = { stream: new Attachment(address, this.settings), isFirst: first !== undefined, start: this.now };
+    const isFirst = first !== undefined;
+    const next: Try = { stream: new Attachment(address, this.settings, this.pool, !isFirst), isFirst, start: this.now };
     const end = (result: Try['result']) => {
       next.result ??= result;
       this.news.resolve();
@@ -122,14 +126,15 @@ export class Round {
 
   private fail(failed: Try, error: Error): void {
     const { address } = failed.stream;
-    failed.stream.close();
+    failed.stream.close(callError(error));
     this.tries.delete(failed);
     if (failed.result !== 'reached') this.note(failed, error);
     else {
       this.failures.set(address, error);
       this.answered.add(address);
     }
-    if (isHelloLate(error) && this.now < this.limit) this.untried.unshift(address);
+    const isFull = callError(error).code === 'too_many_streams'; // the next try opens another connection
+    if ((isHelloLate(error) || isFull) && this.now < this.limit) this.untried.unshift(address);
     if (this.untried.length > 0) this.nextAt = this.now;
   }
 

@@ -35,18 +35,52 @@ export class StatusError extends Error {
   }
 }
 
+/** The bytes that show a session's stream that its node is alive. */
+export class Traffic {
+  /** The last stream that began before the oldest unanswered ping. */
+  private lastEarlier: number;
+  /** The stream has received bytes since the last ping. */
+  private hasAnswer = false;
+  private hasOwnBytes = false;
+  private hasOtherBytes = false;
+
+  constructor(private readonly stream: number) {
+    this.lastEarlier = stream;
+  }
+
+  /** A ping can wait behind earlier streams. A proxy may send later ones to another node. */
+  noteData(stream: number): void {
+    if (stream === this.stream) this.hasAnswer = this.hasOwnBytes = true;
+    else this.hasOtherBytes ||= stream <= this.lastEarlier;
+  }
+
+  notePing(lastStream: number): void {
+    if (this.hasAnswer) this.lastEarlier = lastStream;
+    this.hasAnswer = false;
+  }
+
+  /** Whether bytes have arrived since the last call. */
+  takeBytes(includesOthers: boolean): boolean {
+    const hasBytes = this.hasOwnBytes || (includesOthers && this.hasOtherBytes);
+    this.hasOwnBytes = this.hasOtherBytes = false;
+    return hasBytes;
+  }
+}
+
 /** The connection to a node. It is opened again if the node or a proxy accepts no further calls. */
 export class Connection {
+  /** A stream has failed or has received a GoAway, so new ones use another connection. */
+  isRetired = false;
+  /** The nodes that have sent a welcome. A load balancer can lead streams to several. */
+  readonly nodes = new Set<string>();
+  /** The number of the last stream. */
+  lastStream = 0;
+  /** The streams of sessions, and their listeners for a GOAWAY of HTTP/2. */
+  readonly watchers = new Map<Traffic, () => void>();
   private latest?: Promise<ClientHttp2Session>;
   private opened?: ClientHttp2Session;
   private readonly closing = new AbortController();
   private hasAddress = false;
-  /** The streams of the connection, and those before the oldest unanswered ping. */
-  private streams = 0;
-  private earlierStreams = 1;
-  /** The first stream has received bytes since the last ping. */
-  private hasAnswer = false;
-  private hasSessionBytes = false;
 
   constructor(
     readonly address: string,
@@ -55,7 +89,13 @@ export class Connection {
 
   async open(): Promise<void> {
     if (this.opened?.closed || this.opened?.destroyed) this.latest = this.opened = undefined;
-    this.latest ??= dial(this.address, this.settings.tls?.(), this.closing.signal, () => (this.hasAddress = true));
+    this.latest ??= dial(this.address, this.settings.tls?.(), this.closing.signal, () => (this.hasAddress = true)).then(
+      (http2) =>
+        http2.once('goaway', () => {
+          this.isRetired = true;
+          this.watchers.forEach((onGoAway) => onGoAway());
+        }),
+    );
     try {
       this.opened = await this.latest;
     } catch (error) {
@@ -88,10 +128,9 @@ export class Connection {
     };
     // Deno can report data before the headers.
     const early: Buffer[] = [];
-    const number = (this.streams += 1);
+    const number = (this.lastStream += 1);
     const take = (chunk: Buffer) => {
-      this.hasAnswer ||= number === 1;
-      this.hasSessionBytes ||= number <= this.earlierStreams;
+      for (const traffic of this.watchers.keys()) traffic.noteData(number);
       if (last[':status'] === undefined) return void early.push(chunk);
       let answers: Answer[] = [];
       try {
@@ -143,26 +182,6 @@ export class Connection {
   lateStep(): Error {
     if (this.opened) return new WaxwingError('timeout', 'the connection is open, but no node has answered in time');
     return this.hasAddress ? new NoConnection('no connection in time') : new LateLookup(LATE_LOOKUP);
-  }
-
-  /**
-   * Whether bytes of the first stream, the session's, have arrived since the last call. Its ping can
-   * wait behind the answers to earlier calls, so they count too. A proxy may send later calls to
-   * another node.
-   */
-  takeSessionBytes(): boolean {
-    const { hasSessionBytes } = this;
-    this.hasSessionBytes = false;
-    return hasSessionBytes;
-  }
-
-  notePing(): void {
-    if (this.hasAnswer) this.earlierStreams = this.streams;
-    this.hasAnswer = false;
-  }
-
-  onGoAway(listener: () => void): void {
-    this.opened!.once('goaway', listener);
   }
 
   close(): void {

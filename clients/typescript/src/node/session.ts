@@ -8,6 +8,7 @@ import { explain } from './diagnose.js';
 import { Duplicates } from './duplicates.js';
 import { Interest, type Kind } from './interest.js';
 import { Losses } from './losses.js';
+import { Pool } from './pool.js';
 import { Presences } from './presences.js';
 import type { Batch, Event, Mark, PresenceEvent, Reply } from './proto.js';
 import { isHelloLate, Round } from './round.js';
@@ -44,6 +45,7 @@ export class Session {
   readonly interest = new Interest();
   readonly presences = new Presences();
   readonly losses: Losses;
+  readonly pool: Pool;
   /** The attachment that receives requests. */
   private current?: Attachment;
   /** The attachment with the last welcome. Its kept snapshots would undo presence events of others. */
@@ -69,6 +71,7 @@ export class Session {
     private readonly listener: SessionListener,
   ) {
     this.losses = new Losses(settings, this.closing.signal, 'a message was not published');
+    this.pool = new Pool(settings, () => this.endpoints);
   }
 
   /** Connects for the first time. */
@@ -250,7 +253,7 @@ export class Session {
   /** Attaches to the first node that accepts the client. `old` receives events meanwhile. */
   private async tryAll(old: Attachment | undefined): Promise<Attachment | undefined> {
     // Random, so that the clients of a failed node spread over the others.
-    this.round = new Round([...shuffled(this.endpoints), ...this.settings.addresses], this.settings, old);
+    this.round = new Round([...shuffled(this.endpoints), ...this.settings.addresses], this.settings, this.pool, old);
     const attaching = this.attach(this.round, old);
     this.attaching = attaching;
     return attaching;

@@ -36,7 +36,7 @@ export class Streams {
 
   /** Tries all nodes. The new stream replaces `old`. */
   async open(signal: AbortSignal, old?: Attachment): Promise<Attachment> {
-    const round = new Round(this.session.addresses(), this.settings, old);
+    const round = new Round(this.session.addresses(), this.settings, this.session.pool, old);
     const overlap = () => old?.hasEnded === false; // a draining node then refuses the hello
     const stream = await round.run(signal, (it) => it.hello({ linger: toDuration(0), overlap: overlap() }));
     if (stream && !signal.aborted) return stream;

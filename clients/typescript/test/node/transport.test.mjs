@@ -10,6 +10,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { loadSync } from '@grpc/proto-loader';
 import { Attachment } from '../../dist/esm/node/attachment.js';
 import { Nodes } from '../../dist/esm/node/nodes.js';
+import { Pool } from '../../dist/esm/node/pool.js';
 import { methods } from '../../dist/esm/node/proto.js';
 import { Router } from '../../dist/esm/node/router.js';
 import { callError, Connection } from '../../dist/esm/node/rpc.js';
@@ -205,7 +206,7 @@ test('connection skips addresses that refuse or hang', { skip: process.platform 
 });
 
 test('each request fails at its own deadline', async (t) => {
-  const attachment = new Attachment('127.0.0.1:1', settings);
+  const attachment = new Attachment('127.0.0.1:1', settings, new Pool(settings, () => []));
   t.after(() => attachment.close());
   const failed = [];
   const ask = (name, isRepeatable, milliseconds) =>
