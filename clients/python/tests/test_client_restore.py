@@ -24,7 +24,7 @@ ADDRESS = "127.0.0.1:1"
 
 @pytest.fixture(autouse=True)
 def no_network(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("waxwing_client.session.attachment.open_channel", Mock(return_value=None))
+    monkeypatch.setattr("waxwing_client.session.pool.open_channel", Mock(return_value=None))
     monkeypatch.setattr("waxwing_client.session.session.OVERLAP_MAX", None)
     monkeypatch.setattr(Attachment, "leave", AsyncMock())
     monkeypatch.setattr(Attachment, "hello", AsyncMock(return_value=pb.Welcome(resumed=True)))
@@ -47,7 +47,7 @@ def report(stream: Attachment, key: str, *, snapshot: bool = False) -> None:
 
 
 async def attach(session: Session, old: Attachment | None) -> Attachment:
-    await session._greet(new := session._new_attachment(ADDRESS), old)
+    await session._greet(new := session._new_attachment(ADDRESS, False, old), old)
     return new
 
 
@@ -134,7 +134,7 @@ async def test_only_repeated_tracks_are_marked(
 
 @scenario
 async def test_each_request_fails_at_its_own_deadline() -> None:
-    stream = Attachment(ADDRESS, Settings((ADDRESS,)), Mock(), Mock(), Mock())
+    stream = Attachment(Mock(), Settings((ADDRESS,)), Mock(), Mock(), Mock())
     last, *early = (stream.ask(None, time.monotonic() + it, credit=1) for it in (600, 0.2, 0.01))
     for request in early:
         with pytest.raises(asyncio.TimeoutError):

@@ -1,4 +1,4 @@
-"""One connection of the session: a stream of requests to a node, and of events back."""
+"""One stream of a session: requests to a node, and events back."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ from grpc import RpcError, aio
 
 from .. import _proto as pb
 from ..errors import NoNodeError, WaxwingError
-from .channel import is_ready, open_channel, refused, status_error
+from .channel import is_ready, refused, status_error
 from .frame import DEFAULT_MAX, encode_frame, reported_max, too_large
 from .liveness import CHECK, FRAGMENTS_HEADER, Liveness
+from .pool import SharedChannel
 from .resource import finish
 from .settings import Settings
 from .timeout import wait_for
@@ -85,13 +86,13 @@ class Attachment:
 
     def __init__(
         self,
-        address: str,
+        channel: SharedChannel,
         settings: Settings,
         receive: Callable[[pb.Event], None],
         on_end: Callable[[Attachment], None],
         on_refusal: Callable[[WaxwingError], None],
     ) -> None:
-        self.address = address
+        self.address = channel.address
         #: The name of the node, after `hello`.
         self.node = ""
         #: The session's namespace. Empty until the headers of the response report it.
@@ -112,7 +113,8 @@ class Attachment:
         self.uncertain: dict[str, str] | None = None
         self._settings, self._receive, self._on_end = settings, receive, on_end
         self._on_refusal = on_refusal
-        self._channel: aio.Channel | None = open_channel(address, settings.tls)
+        self._channel = channel
+        channel.streams.add(self)
         self._frame_max = DEFAULT_MAX
         self._loop = asyncio.get_running_loop()
         #: None if a node has started its response, and otherwise why none has.
@@ -148,14 +150,14 @@ class Attachment:
 
     def connect(self) -> None:
         """Open the stream, and set `reached`. A running node starts its response before a hello."""
-        assert self._channel, "the attachment is not closed"
+        assert self._channel.grpc, "the attachment is not closed"
         metadata = (*self._settings.metadata, (FRAGMENTS_HEADER, "1"), _EARLY_FRAME)
-        self._call = self._channel.stream_stream("/waxwing.v1.Session/Open")(metadata=metadata)
+        self._call = self._channel.grpc.stream_stream("/waxwing.v1.Session/Open")(metadata=metadata)
         self._tasks = [asyncio.create_task(self._read(self._call))]
 
     def late_step(self) -> WaxwingError:
         """Return the error of a try that has not reached a node in time."""
-        if is_ready(self._channel):
+        if is_ready(self._channel.grpc):
             text = "the connection is open, but no node has answered in time"
             return NoNodeError(text, code="no_node")
         return NoNodeError("no connection in time", code="no_node")
@@ -356,6 +358,8 @@ class Attachment:
         await finish(self._close())
 
     async def _close(self) -> None:
+        if self.reached.done() and not self.node:  # The try was late, or has no welcome.
+            self._channel.is_retired = True
         if self._tasks:
             # A cancelled read or write would end after its event loop, and gRPC would log that.
             self._call.cancel()
@@ -364,10 +368,9 @@ class Attachment:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        if self._channel:
-            await self._channel.close()
+        await self._channel.release(self)
         # Without objects of gRPC, the process can fork.
-        self._channel, self._call, self._tasks = None, None, []
+        self._call, self._tasks = None, []
         self._finish()
 
     def _enqueue(self, id: int, data: bytes) -> pb.Error | None:
@@ -388,14 +391,26 @@ class Attachment:
         if not self.ended.is_set():
             self._check_timer = self._loop.call_later(CHECK, self._check, follows_proxy)
 
+    @property
+    def _is_read(self) -> bool:
+        return not self.ended.is_set() and (self._held is None or self._held_bytes <= 2 * _HELD_MAX)
+
+    def _is_node_silent(self) -> bool:
+        """A ping can wait behind the channel's other streams, so their messages count too."""
+        return self._liveness.is_silent and all(
+            it._liveness.is_silent
+            for it in self._channel.streams
+            if it.node == self.node and it._is_read
+        )
+
     def _check(self, follows_proxy: bool) -> None:
-        self._liveness.check(is_read=self._held is None or self._held_bytes <= 2 * _HELD_MAX)
+        self._liveness.check(is_read=self._is_read)
         # A proxy may remove the header for fragments. A large frame then looks like silence.
-        if self._has_fragments and self._liveness.is_silent:
-            self.failure = NoNodeError("the node is silent", code="no_node")
+        if self._has_fragments and self._is_node_silent():
+            self._set_failure(NoNodeError("the node is silent", code="no_node"))
             self._call.cancel()
             return self._finish()
-        if follows_proxy and not is_ready(self._channel):  # This is how gRPC shows a GOAWAY.
+        if follows_proxy and not is_ready(self._channel.grpc):  # This is how gRPC shows a GOAWAY.
             self.must_leave.set()
         if self._liveness.needs_ping and not self._is_last:
             self.ping()
@@ -462,9 +477,10 @@ class Attachment:
             if self._is_last and not self._unsent() and not self._is_ignored:
                 self._confirmed = self._one_way
         except aio.AioRpcError as error:
-            self.failure = status_error(error)
+            self._set_failure(status_error(error))
         except DecodeError:
-            self.failure = NoNodeError("the answer is invalid; check the proxy", code="no_node")
+            text = "the answer is invalid; check the proxy"
+            self._set_failure(NoNodeError(text, code="no_node"))
         finally:
             self._finish()
 
@@ -509,10 +525,11 @@ class Attachment:
             if not self._welcome.done():
                 self._welcome.set_result(event.welcome)
                 # A proxy that allows one call for each connection would cause endless moves.
-                self._check_later(follows_proxy=is_ready(self._channel))
+                self._check_later(follows_proxy=is_ready(self._channel.grpc))
         elif kind == "go_away":
             self.endpoints = list(event.go_away.endpoints)
             self.is_rebalanced = event.go_away.reason == "rebalance"
+            self._channel.is_retired = True
             self.must_leave.set()
         elif kind != "presence" or not self._has_successor:
             if self._held is None:
@@ -545,6 +562,9 @@ class Attachment:
             action()
         else:
             self._held.append(action)
+
+    def _set_failure(self, error: WaxwingError) -> None:
+        self.failure, self._channel.is_retired = error, True
 
     def _finish(self) -> None:
         if self.ended.is_set():

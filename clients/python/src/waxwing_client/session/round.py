@@ -37,13 +37,16 @@ class _Try:
 
 
 class Round:
-    """`failures` receives why each address has failed, or what it still waits for."""
+    """`failures` receives why each address has failed, or what it still waits for.
+
+    `new_stream` takes an address, and whether the try is a repeat.
+    """
 
     def __init__(
         self,
         addresses: Iterable[str],
         timeout: float,
-        new_stream: Callable[[str], Attachment],
+        new_stream: Callable[[str, bool], Attachment],
         failures: dict[str, WaxwingError],
     ) -> None:
         self._addresses = list(addresses)
@@ -91,7 +94,8 @@ class Round:
 
     def _start(self) -> None:
         is_first = bool(self._untried)
-        stream = self._new_stream(self._untried.popleft() if is_first else next(self._repeats))
+        address = self._untried.popleft() if is_first else next(self._repeats)
+        stream = self._new_stream(address, not is_first)
         limit = self._limit if is_first else min(self._limit, _REPEAT_MAX)
         self._tries.append(_Try(stream, is_first, self._now, self._now + limit))
         self._next_at = self._now + (_NEXT_ADDRESS if self._untried else _NEXT_REPEAT)

@@ -26,6 +26,7 @@ from .channel import refused
 from .diagnosis import explain
 from .fork import is_forked, refuse_if_forked
 from .losses import Flushes, Losses
+from .pool import Pool, SharedChannel
 from .presences import Presences
 from .resource import AsyncResource, call_back, spawn
 from .round import LATE_HELLO, Round
@@ -59,6 +60,7 @@ class Session:
         self.presences = Presences(self)
         self.losses = Losses(settings.on_unconfirmed, settings.namespace)
         self._flushes = Flushes()
+        self._pool = Pool()
         #: These have streams of their own, and end with the client.
         self.services: set[AsyncResource] = set()
         self.members: set[Member] = set()
@@ -195,6 +197,15 @@ class Session:
         if old and old.is_rebalanced and not old.ended.is_set():
             return sorted(known, key=lambda address: (address not in offered, address != last))
         return sorted(known, key=lambda address: (address == last, address not in offered))
+
+    def channel_to(self, address: str, is_repeat: bool, old: Attachment | None) -> SharedChannel:
+        """Return the channel for a successor of `old`. A repeated try gets a new one.
+
+        Streams share only an address that exactly one node advertises. Another address may be a
+        proxy, which can lead each stream to another node.
+        """
+        nodes = self.endpoints.count(address) or (old.endpoints.count(address) if old else 0)
+        return self._pool.get(address, self.settings.tls, may_share=nodes == 1 and not is_repeat)
 
     async def ask(
         self,
@@ -412,14 +423,16 @@ class Session:
             pause *= 2
 
     async def _dial(self, addresses: Iterable[str], old: Attachment | None) -> Attachment | None:
-        tries = Round(addresses, self.settings.timeout, self._new_attachment, self._failures)
+        new_stream = partial(self._new_attachment, old=old)
+        tries = Round(addresses, self.settings.timeout, new_stream, self._failures)
         new = await tries.run(partial(self._greet, old=old))
         if old and not new:
             self._set_sender(old)
         return new
 
-    def _new_attachment(self, address: str) -> Attachment:
-        return Attachment(address, self.settings, self._receive, self._on_end, self._on_refusal)
+    def _new_attachment(self, address: str, is_repeat: bool, old: Attachment | None) -> Attachment:
+        channel = self.channel_to(address, is_repeat, old)
+        return Attachment(channel, self.settings, self._receive, self._on_end, self._on_refusal)
 
     async def _greet(self, new: Attachment, old: Attachment | None) -> None:
         """Open or resume the session, and restore what the client has. `old` may still receive."""

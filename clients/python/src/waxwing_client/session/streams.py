@@ -21,9 +21,9 @@ async def open_stream(
 ) -> Attachment:
     """Try all nodes for a successor of `old`. Raise NoNodeError, or the refusal of the key."""
 
-    def new_stream(address: str) -> Attachment:
+    def new_stream(address: str, is_repeat: bool) -> Attachment:
         stream: Attachment = Attachment(
-            address,
+            session.channel_to(address, is_repeat, old),
             session.settings,
             lambda event: receive(stream, event),
             session.on_stream_end,
