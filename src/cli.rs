@@ -35,6 +35,7 @@ pub mod output;
 mod own_folder;
 mod presence;
 mod publish;
+mod rebalance;
 mod reload;
 mod requests;
 mod rights;
@@ -127,6 +128,8 @@ pub enum Command {
     Join(operate::JoinArgs),
     /// Move a node's clients to other nodes, then stop the node.
     Drain(operate::DrainArgs),
+    /// Spread the sessions of application servers evenly over the nodes.
+    Rebalance(rebalance::RebalanceArgs),
     /// Stop a node without moving its clients.
     Leave(operate::LeaveArgs),
     /// List the cluster's members as one node sees them.
@@ -296,6 +299,7 @@ async fn run_command(cli: Cli) -> ExitCode {
         Command::Completions(args) => complete::run(&args),
         Command::Join(args) => operate::join(args, globals).await,
         Command::Drain(args) => operate::drain(args, globals).await,
+        Command::Rebalance(args) => rebalance::run(args, globals).await,
         Command::Leave(args) => operate::leave(args, globals).await,
         Command::Members(args) => members::run(&args, globals).await,
         Command::Health(args) => health::run(&args, globals).await,

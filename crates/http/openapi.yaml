@@ -64,7 +64,7 @@ paths:
       parameters:
         - name: since
           in: query
-          description: A position, a time, an age such as `5m`, or a number of messages
+          description: A position, a time, an age such as `5m`, a number of messages, or `latest`
           schema: {type: string}
         - name: limit
           in: query

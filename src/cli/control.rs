@@ -156,6 +156,9 @@ async fn audit(limit: u32, globals: &Globals) -> anyhow::Result<()> {
     let request = v1::ListAuditRequest { limit };
     let audit = control.call("list the audit log", control.client().list_audit(request)).await?;
     warn_if_outdated(audit.fresh, globals);
+    if audit.lines.len() >= limit as usize && audit.lines.iter().all(|line| line.number > 1) {
+        print_notice(globals, "for older changes, raise --limit");
+    }
     let at = |row: &v1::AuditLine| time(row.at).unwrap_or_default();
     if globals.wants_json() {
         let rows = audit.lines.iter().map(|row| object!(row: number, at = at(row), by, what));

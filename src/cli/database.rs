@@ -322,7 +322,9 @@ async fn audit(database: &Database, limit: u32, globals: &Globals) -> anyhow::Re
     let head = ["AT", "ROLE", "BY", "NAMESPACE", "ACTION", "DETAILS"];
     rows::print_list(&records, globals, "no changes are recorded", &head, |record| {
         (head.map(|name| record.cell(&name.to_lowercase())).into(), Mark::Plain)
-    })
+    })?;
+    rows::note_limit(&records, limit as usize, "for older changes, raise --limit", globals);
+    Ok(())
 }
 
 async fn remove(database: &Database, yes: bool, globals: &Globals) -> anyhow::Result<()> {

@@ -15,7 +15,7 @@ const GROUPS: [(&str, &str); 7] = [
     ("Commands for jobs and state", "database job queue cron state"),
     ("Commands for access", "app token disconnect key namespace certs"),
     ("Commands to find faults", "status why top usage members sessions log-level bench"),
-    ("Commands to run nodes", "start drain leave join health wait control"),
+    ("Commands to run nodes", "start drain rebalance leave join health wait control"),
     ("Commands for settings", "config check-config reload completions"),
 ];
 

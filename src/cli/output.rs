@@ -146,6 +146,14 @@ impl Table {
         }
     }
 
+    /// Adds a row which says that there are others, if `cut` has the name of this list.
+    pub fn note_cut(mut self, cut: &[String], list: &str) -> Self {
+        if self.row_count() > 0 && cut.iter().any(|name| name == list) {
+            self.row(["and more".to_owned()], Mark::Plain);
+        }
+        self
+    }
+
     /// Keeps at most `len_max` rows. If rows are missing, the last one has their number.
     pub fn truncate(&mut self, len_max: usize) {
         if len_max < self.rows.len() {
@@ -255,6 +263,11 @@ pub fn thousands(number: u64) -> String {
         out.push(digit);
     }
     out
+}
+
+/// A count of the database, which stops counting at a limit.
+pub fn at_least(count: u64) -> String {
+    thousands(count) + if count >= waxwing_status::COUNT_MAX { "+" } else { "" }
 }
 
 /// Says that a list shows only some items, and how to see more. `None` if it shows all.

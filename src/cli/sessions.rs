@@ -97,7 +97,7 @@ async fn read_pages(
 }
 
 fn to_json(session: &v1::SessionInfo) -> Object {
-    object!(session: id, node, namespace, front, client, address, state, epoch,
+    object!(session: id, node, namespace, front, client, name, group, users, address, state, epoch,
         since = time(session.since), subscriptions, mailbox_bytes, mailbox_limit, delivered,
         dropped, topics, patterns)
     .without_empty_lists()
@@ -107,8 +107,11 @@ fn list(sessions: &[v1::SessionInfo]) -> String {
     let mut table = Table::new(&[
         "SESSION",
         "NODE",
+        "NAMESPACE",
         "FRONT",
         "CLIENT",
+        "GROUP",
+        "USERS",
         "ADDRESS",
         "STATE",
         "SUBSCRIPTIONS",
@@ -122,8 +125,11 @@ fn list(sessions: &[v1::SessionInfo]) -> String {
             [
                 session.id.clone(),
                 session.node.clone(),
+                session.namespace.clone(),
                 session.front.clone(),
-                or_none(&session.client),
+                or_none(if session.name.is_empty() { &session.client } else { &session.name }),
+                or_none(&session.group),
+                users(session),
                 or_none(&session.address),
                 session.state.clone(),
                 thousands(session.subscriptions.into()),
@@ -137,6 +143,11 @@ fn list(sessions: &[v1::SessionInfo]) -> String {
     table.render()
 }
 
+/// Only application servers have users.
+fn users(session: &v1::SessionInfo) -> String {
+    if session.name.is_empty() { "-".to_owned() } else { thousands(session.users) }
+}
+
 fn info(session: &v1::SessionInfo) -> String {
     let mailbox = format!("{} of {}", bytes(session.mailbox_bytes), bytes(session.mailbox_limit));
     let mut lines = vec![format!("session        {}", session.id)];
@@ -145,6 +156,9 @@ fn info(session: &v1::SessionInfo) -> String {
         ("namespace", session.namespace.clone()),
         ("front", session.front.clone()),
         ("client", or_none(&session.client)),
+        ("name", or_none(&session.name)),
+        ("group", or_none(&session.group)),
+        ("users", users(session)),
         ("address", or_none(&session.address)),
         ("state", session.state.clone()),
         ("epoch", session.epoch.to_string()),

@@ -6,14 +6,14 @@ mod public;
 use std::fmt::Write as _;
 
 use waxwing_status::{
-    DatabaseStatus, HandlerStatus, HistoryStatus, LimitStatus, LiveStatus, LoadStatus,
+    COUNT_MAX, DatabaseStatus, HandlerStatus, HistoryStatus, LimitStatus, LiveStatus, LoadStatus,
     SessionsStatus, StatusReport, TaskStatus,
 };
 
 use super::Globals;
 use super::admin::Admin;
 use super::members::{self, or_none, seconds};
-use super::output::{Mark, Table, age, bytes, counted, escape, json, line, thousands};
+use super::output::{Mark, Table, age, at_least, bytes, counted, escape, json, line, thousands};
 use super::watch::watch;
 
 #[derive(Debug, clap::Args)]
@@ -283,16 +283,19 @@ fn write_database(out: &mut String, database: &DatabaseStatus) -> std::fmt::Resu
             String::new()
         }
     };
-    let rows = counted(backlog.outbox_rows, "message");
+    let rows = match backlog.outbox_rows {
+        rows @ COUNT_MAX.. => format!("{} messages", at_least(rows)),
+        rows => counted(rows, "message"),
+    };
     writeln!(out, "outbox    {rows} waiting{}", oldest(backlog.outbox_oldest_s))?;
     writeln!(
         out,
         "jobs      {} ready{}, {} running, {} scheduled, {} failed",
-        thousands(backlog.ready_jobs),
+        at_least(backlog.ready_jobs),
         oldest(backlog.ready_oldest_s),
-        thousands(backlog.running_jobs),
-        thousands(backlog.scheduled_jobs),
-        thousands(backlog.failed_jobs),
+        at_least(backlog.running_jobs),
+        at_least(backlog.scheduled_jobs),
+        at_least(backlog.failed_jobs),
     )
 }
 

@@ -278,8 +278,13 @@ mod tests {
     #[test]
     fn many_topics_are_reported_in_one_line() {
         let held = |count: usize| -> Vec<TopicResult> {
-            let one =
-                |n| TopicResult { topic: format!("t{n}"), confirmed: 3, members: 3, error: None };
+            let one = |n| TopicResult {
+                topic: format!("t{n}"),
+                confirmed: 3,
+                members: 3,
+                error: None,
+                lacks_latest: false,
+            };
             (0..count).map(one).collect()
         };
         assert_eq!(subscribed_lines(&[]), Vec::<String>::new());

@@ -1,5 +1,5 @@
-//! `waxwing top`: shows nodes, problems, slow clients and busy topics of the whole cluster, every
-//! second.
+//! `waxwing top`: shows nodes, problems, servers, slow clients and busy topics of the whole
+//! cluster, every second.
 
 use std::io::IsTerminal as _;
 use std::time::Duration;
@@ -94,9 +94,18 @@ fn draw(document: &Overview, size: Size) -> String {
     if !headline.next_step.is_empty() {
         lines.extend(wrapped(&headline.next_step));
     }
-    lines.extend(wrapped(&figures(&document.now)));
+    lines.extend(wrapped(&figures(&Figures {
+        users: document.now.users + document.server_users,
+        ..document.now
+    })));
 
-    let mut tables = [nodes(document), problems(document), slow(document), topics(document)];
+    let mut tables = [
+        nodes(document),
+        problems(document).note_cut(&document.cut, "problems"),
+        servers(document).note_cut(&document.cut, "servers"),
+        slow(document).note_cut(&document.cut, "slow"),
+        topics(document).note_cut(&document.cut, "topics"),
+    ];
     let rows = tables.each_ref().map(Table::row_count);
     // Each table also has an empty line and its head.
     let used = lines.len() + 2 * rows.iter().filter(|rows| **rows > 0).count();
@@ -187,6 +196,22 @@ fn problems(document: &Overview) -> Table {
     for node in document.nodes.iter().filter(|node| !node.answers && node.state != "down") {
         let message = format!("no figures from {}: {}", node.name, node.silence);
         table.row(["-".to_owned(), message, document.node.clone()], Mark::Warn);
+    }
+    table
+}
+
+fn servers(document: &Overview) -> Table {
+    let mut table = Table::new(&["SERVER", "NAMESPACE", "NODES", "SESSIONS", "USERS", "GROUPS"]);
+    for server in &document.servers {
+        let cells = [
+            server.name.clone(),
+            server.namespace.clone(),
+            server.nodes.join(", "),
+            thousands(server.sessions),
+            thousands(server.users),
+            or_none(&Vec::from_iter(server.groups.iter().map(String::as_str)).join(", ")),
+        ];
+        table.row(cells, Mark::Plain);
     }
     table
 }

@@ -98,7 +98,7 @@ fn to_json(topic: &v1::TopicInfo) -> Object {
     let members: Vec<_> = topic.members.iter().map(|it| object!(it: node, subscriptions)).collect();
     let group = |it: &v1::TopicGroup| object!(it: name, members, waiting, oldest_ms = oldest(it).as_millis() as u64);
     let groups: Vec<_> = topic.groups.iter().map(group).collect();
-    object!(topic: topic, subscriptions, local_subscriptions, members = members, patterns, groups = groups)
+    object!(topic: topic, subscriptions, local_subscriptions, members = members, patterns, more_patterns, groups = groups)
         .without_empty_lists()
 }
 
@@ -143,6 +143,7 @@ fn info(topic: &v1::TopicInfo) -> String {
         for pattern in &topic.patterns {
             table.row([pattern.clone()], Mark::Plain);
         }
+        table.add_missing(topic.more_patterns);
         out = format!("{out}\n\n{}", table.render());
     }
     out

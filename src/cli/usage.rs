@@ -31,6 +31,12 @@ pub(super) async fn run(globals: &Globals) -> anyhow::Result<()> {
         );
         print_notice(globals, &escape_line(&what));
     }
+    if report.is_cut {
+        print_notice(
+            globals,
+            "the totals may leave out the oldest starts, because their list is full",
+        );
+    }
     if report.silent.is_empty() {
         return Ok(());
     }

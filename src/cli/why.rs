@@ -22,7 +22,7 @@ const COMMANDS_OF_A_NAMESPACE: [&str; 4] = ["why ", "sessions ", "subscribe ", "
                   last start.\n\nExamples:\n  waxwing why 42 room:7\n  waxwing why 10.0.0.9:51234\n  waxwing why room:7 --follow"
 )]
 pub struct WhyArgs {
-    /// A user, an access key, a session, the address of a client, or a topic.
+    /// A user, an access key, a server, a session, the address of a client, or a topic.
     #[arg(value_name = "WHO")]
     about: String,
     /// The topic that the client should receive.
@@ -94,7 +94,13 @@ fn draw(answer: &Answer) -> String {
     if !notes.is_empty() {
         parts.push(notes.join("\n"));
     }
-    let tables = [clients(answer), refused(answer), ended(answer), messages(answer)];
+    let tables = [
+        clients(answer),
+        servers(answer),
+        refused(answer).note_cut(&answer.cut, "refused"),
+        ended(answer).note_cut(&answer.cut, "ended"),
+        messages(answer).note_cut(&answer.cut, "messages"),
+    ];
     parts.extend(tables.iter().filter(|table| table.row_count() > 0).map(Table::render));
     parts.join("\n\n")
 }
@@ -127,6 +133,18 @@ fn clients(answer: &Answer) -> Table {
         table.row(cells, if is_well { Mark::Plain } else { Mark::Warn });
     }
     table.add_missing(answer.total.saturating_sub(answer.clients.len() as u64));
+    table
+}
+
+/// The sessions that are in a group, or that have users.
+fn servers(answer: &Answer) -> Table {
+    let mut table = Table::new(&["SERVER", "GROUP", "USERS", "SESSION"]);
+    for ClientRow { who, group, users, .. } in &answer.clients {
+        if !group.is_empty() || *users > 0 {
+            let cells = [name(who), or_none(group), thousands(*users), who.session.clone()];
+            table.row(cells, Mark::Plain);
+        }
+    }
     table
 }
 
@@ -180,9 +198,10 @@ fn messages(answer: &Answer) -> Table {
     table
 }
 
-/// The user, else the key. A client can have neither. Names a namespace other than `default`.
+/// The user, else the server, else the key. A client can have none. Names a namespace other than `default`.
 fn name(who: &WhoRow) -> String {
-    let name = or_none(if who.user.is_empty() { &who.key } else { &who.user });
+    let name = [&who.user, &who.name].into_iter().find(|name| !name.is_empty());
+    let name = or_none(name.unwrap_or(&who.key));
     match &who.namespace[..] {
         "" | "default" => name,
         namespace => format!("{name} ({namespace})"),

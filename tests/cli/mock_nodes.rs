@@ -129,6 +129,12 @@ impl Admin for MockNode {
         Ok(Response::new(v1::JoinResponse { joined: vec!["a".to_owned()] }))
     }
 
+    type RebalanceStream = tokio_stream::Empty<Result<v1::RebalanceResponse, Status>>;
+
+    async fn rebalance(&self, _: Request<v1::RebalanceRequest>) -> Answer<Self::RebalanceStream> {
+        Err(Status::unimplemented(""))
+    }
+
     type DrainStream = tokio_stream::Iter<std::vec::IntoIter<Result<v1::DrainEvent, Status>>>;
 
     async fn drain(&self, request: Request<v1::DrainRequest>) -> Answer<Self::DrainStream> {

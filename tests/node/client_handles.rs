@@ -6,7 +6,7 @@ use cluster_tests::in_process::{Cluster, connect, options, publish, texts};
 use cluster_tests::wait::{until, within};
 use futures_util::{Stream, StreamExt as _};
 use waxwing_base::history_rules::Keep;
-use waxwing_client::{Confirm, Connection, Error, Options, Update};
+use waxwing_client::{Confirm, Connection, Error, Options, Serve, Update};
 
 use crate::history::keep_all;
 
@@ -132,4 +132,28 @@ async fn overflowing_events_catch_up_from_history() {
     let mut numbers: Vec<u32> = received.iter().map(|text| text.parse().unwrap()).collect();
     numbers.sort_by_key(|number| number % 2);
     assert_eq!(numbers, Vec::from_iter((0..400).step_by(2).chain((1..400).step_by(2))));
+}
+
+#[tokio::test]
+async fn each_handle_begins_with_the_latest_value() {
+    let (cluster, waxwing) = start(1 << 20).await;
+    keep_all(&cluster.node("a"), Keep { messages: 1, latest: true, ..Keep::DEFAULT });
+    let mut early =
+        [waxwing.subscribe("price").await.unwrap(), waxwing.subscribe("price").await.unwrap()];
+    waxwing.publish("price", "1").await.unwrap();
+    let mut late = waxwing.subscribe("price").await.unwrap();
+    assert_eq!(next(&mut late).await, "1");
+    for handle in &mut early {
+        assert_eq!(next(handle).await, "1");
+    }
+    waxwing.publish("price", "2").await.unwrap();
+    assert_eq!(next(&mut late).await, "2");
+}
+
+#[tokio::test]
+async fn service_refuses_a_pattern() {
+    let cluster = Cluster::start(&["a"]).await;
+    let (client, _events) = cluster.client("a").await;
+    let served = client.serve(Serve::new("users.*"), async |_| Ok::<_, Error>("")).await;
+    assert!(served.unwrap_err().to_string().contains("users.* is a pattern"));
 }

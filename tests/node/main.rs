@@ -35,6 +35,7 @@ mod redis;
 mod released;
 mod rights;
 mod secrets;
+mod servers;
 mod signals;
 mod start;
 mod time;

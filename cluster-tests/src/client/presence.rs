@@ -29,7 +29,7 @@ impl Client {
         self.record(Kind::Invoke, op(""));
         let Presence { topic, key, id } = of.clone();
         let meta = Bytes::copy_from_slice(meta.as_bytes());
-        let request = TrackRequest { topic, key, id, meta, revision };
+        let request = TrackRequest { topic, key, id, meta, revision, restores: false };
         match self.request(RequestKind::Track(request)).await {
             Ok(reply) => {
                 self.record(Kind::Ok, op(&reply.r#ref));

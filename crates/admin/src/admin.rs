@@ -13,9 +13,10 @@ use waxwing_proto::v1::{
     DescribeSessionRequest, DescribeTopicRequest, DrainEvent, DrainRequest, JoinRequest,
     JoinResponse, KillSessionRequest, KillSessionResponse, LeaveRequest, LeaveResponse,
     ListSessionsRequest, ListSessionsResponse, ListTopicsRequest, ListTopicsResponse,
-    MembersRequest, MembersResponse, SessionInfo, SetLogLevelRequest, SetLogLevelResponse,
-    StatusRequest, StatusResponse, TopicInfo, UsageRequest, UsageResponse, WatchClusterRequest,
-    WatchClusterResponse, WhyRequest, WhyResponse,
+    MembersRequest, MembersResponse, RebalanceRequest, RebalanceResponse, SessionInfo,
+    SetLogLevelRequest, SetLogLevelResponse, StatusRequest, StatusResponse, TopicInfo,
+    UsageRequest, UsageResponse, WatchClusterRequest, WatchClusterResponse, WhyRequest,
+    WhyResponse,
 };
 
 use crate::{Reply, ResponseStream};
@@ -46,6 +47,7 @@ impl AdminService {
 #[tonic::async_trait]
 impl Admin for AdminService {
     type DrainStream = ResponseStream<DrainEvent>;
+    type RebalanceStream = ResponseStream<RebalanceResponse>;
     type WatchClusterStream = ResponseStream<WatchClusterResponse>;
 
     async fn status(&self, request: Request<StatusRequest>) -> Reply<StatusResponse> {
@@ -62,6 +64,13 @@ impl Admin for AdminService {
 
     async fn drain(&self, request: Request<DrainRequest>) -> Reply<ResponseStream<DrainEvent>> {
         calls::drain(self, request).await
+    }
+
+    async fn rebalance(
+        &self,
+        request: Request<RebalanceRequest>,
+    ) -> Reply<ResponseStream<RebalanceResponse>> {
+        calls::rebalance(self, request).await
     }
 
     async fn leave(&self, request: Request<LeaveRequest>) -> Reply<LeaveResponse> {

@@ -1,7 +1,7 @@
 //! Charges the publishes of all ports to the rate of the client's namespace, and leaves out known
-//! repeats. The events of pages have no keys, so their check charges them. SQL has no rate.
+//! repeats. The check of a page's event charges it, even as a repeat. SQL has no rate.
 //!
-//! Invariant: a repeat that the router drops uses no rate.
+//! Invariant: a backend's repeat that the router drops uses no rate.
 
 use waxwing_base::types::Time;
 use waxwing_pubsub::Messages;

@@ -113,6 +113,8 @@ pub enum BrokerError {
     NoHandler,
     #[error("clients may not send this event to this topic")]
     EventNotAllowed,
+    #[error("this event belongs to the protocol of pages")]
+    EventReserved,
     #[error("this topic has no history")]
     NoHistory,
     #[error("no group serves this topic")]
@@ -152,9 +154,11 @@ pub enum ErrorKind {
 impl BrokerError {
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Topic(_) | Self::Key(_) | Self::BadToken(_) | Self::Invalid(_) => {
-                ErrorKind::Invalid
-            }
+            Self::Topic(_)
+            | Self::Key(_)
+            | Self::BadToken(_)
+            | Self::EventReserved
+            | Self::Invalid(_) => ErrorKind::Invalid,
             Self::PayloadTooLarge { .. }
             | Self::HeadersTooLarge { .. }
             | Self::MetadataTooLarge { .. } => ErrorKind::TooLarge,
@@ -234,6 +238,7 @@ impl BrokerError {
             Self::HandlerOnly => "handler_only",
             Self::NoHandler => "no_handler",
             Self::EventNotAllowed => "event_not_allowed",
+            Self::EventReserved => "event_reserved",
             Self::NoHistory => "no_history",
             Self::NoResponders => "no_responders",
             Self::Draining => "draining",
@@ -273,6 +278,9 @@ impl BrokerError {
                 "raise limits.namespace_presences, or presences of the [[namespace]]"
             }
             Self::TooManyWatches { .. } => "use a second session, or raise limits.watches",
+            Self::EventReserved => {
+                "rename it: the nodes send gap, presence_state, presence_diff, presence_count and phx_…"
+            }
             Self::NotTracked => "track the presence first",
             Self::NotOwner => "track the presence to take it back",
             Self::OlderRevision { .. } => "send rising revisions, or 0",

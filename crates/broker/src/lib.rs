@@ -48,7 +48,7 @@ pub use lease_sessions::LeaseSessionGuard;
 pub use lease_sessions::reports::report;
 pub use removal::{RemoveError, RemoveFailure, RemoveRequest};
 pub use requests::changes::TopicChanges;
-pub use requests::client_events::{ClientEvent, EventOptions};
+pub use requests::client_events::{ClientEvent, EventOptions, RepeatableEvents};
 pub use requests::groups::Call;
 pub use requests::history::HistoryDeletion;
 pub use requests::internal::InternalSubscription;
@@ -63,6 +63,7 @@ pub use sessions::departures::DrainSignals;
 pub use sessions::disconnect_reason::DisconnectReason;
 pub use sessions::open::{ConnectRequest, Welcome};
 pub use sessions::reaper::keep_alive_interval;
+pub use sessions::servers::{MOVE_MAX, Movable, MoveRequest, ServerReport};
 pub use sessions::state::{EventEncoder, EventReceiver, KeepAlive};
 pub use usage::{NamespaceCounts, NamespaceWatch};
 
@@ -72,6 +73,7 @@ use waxwing_base::types::{NodeName, SessionId, Time};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_membership::MembershipHandle;
 use waxwing_pubsub::Messages;
+use waxwing_pubsub::web::{event_of, is_of_channels};
 use waxwing_replicator::ReplicatorHandle;
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, Published, RouterHandle};
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
@@ -105,6 +107,9 @@ struct BrokerInner {
     topics: AtomicU64,
     /// Number of events that users and handlers have sent.
     client_events: AtomicU64,
+    /// Numbers of requests that a group has received, and of those without a group.
+    requests_sent: AtomicU64,
+    requests_unserved: AtomicU64,
     removals: OnceLock<removal::RemovalDeps>,
     other_instances: OnceLock<Box<dyn OtherInstances>>,
     /// `None` without a database.
@@ -176,6 +181,8 @@ impl Broker {
             finishing: Arc::default(),
             topics: AtomicU64::new(0),
             client_events: AtomicU64::new(0),
+            requests_sent: AtomicU64::new(0),
+            requests_unserved: AtomicU64::new(0),
             removals: OnceLock::new(),
             other_instances: OnceLock::new(),
             progress_requests: Mutex::default(),
@@ -269,6 +276,7 @@ impl Broker {
         let topic = self.shared.router.hasher().topic(auth.namespace(), topic, limits.topic)?;
         for (payload, fields) in messages.iter() {
             check_sizes(payload.len(), fields.len(), &limits)?;
+            check_event(event_of(fields))?;
         }
         auth.may_publish(&topic, &messages)?;
         Ok(Publish { topic, messages, exclude: None, reach, confirm, history: None })
@@ -340,6 +348,11 @@ impl Broker {
         self.shared.announce(&outputs).await;
         Ok(())
     }
+}
+
+/// Refuses an event that would act on the channels of all pages, such as `phx_close`.
+pub fn check_event(event: &str) -> Result<(), BrokerError> {
+    if is_of_channels(event) { Err(BrokerError::EventReserved) } else { Ok(()) }
 }
 
 pub fn check_sizes(

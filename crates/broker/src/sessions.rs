@@ -11,6 +11,7 @@ pub(crate) mod endpoints;
 pub(crate) mod late_ends;
 pub(crate) mod open;
 pub(crate) mod reaper;
+pub(crate) mod servers;
 pub(crate) mod state;
 pub(crate) mod table;
 pub(crate) mod users;

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use rand::seq::SliceRandom as _;
 use waxwing_base::app::{AppVariable, VARIABLE};
 use waxwing_base::dotenv;
 
@@ -34,7 +35,10 @@ impl Options {
         }
         let tls = (!app.authorities.is_empty()).then(|| ClientTls::derived(&app.authorities, None));
         let tls = tls.transpose().map_err(|what| invalid(format!("the part ca {what}")))?;
-        Ok(Self { key: Some(app.key()), tls, ..Self::new(app.grpc) })
+        let mut options = Self { key: Some(app.key()), tls, ..Self::new(app.grpc) };
+        // Otherwise all clients of the app would connect to its first node.
+        options.addresses.shuffle(&mut rand::rng());
+        Ok(options)
     }
 }
 

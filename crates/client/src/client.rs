@@ -46,8 +46,10 @@ pub struct Options {
     pub key: Option<String>,
     /// `None`: connects without TLS.
     pub tls: Option<ClientTls>,
-    /// Name and version of the program, for operators.
+    /// Name and version of the library or tool, for operators.
     pub client: String,
+    /// Names the application server for operators. Default: `PROGRAM@HOST`.
+    pub name: String,
     /// How long the session outlives its connection. `None`: the node's default.
     pub linger: Option<Duration>,
     /// Limit for publishes that are not sent yet, in bytes. At the limit, publishing waits for
@@ -65,6 +67,7 @@ impl fmt::Debug for Options {
             .field("addresses", &self.addresses)
             .field("namespace", &self.namespace)
             .field("client", &self.client)
+            .field("name", &self.name)
             .finish_non_exhaustive()
     }
 }
@@ -77,11 +80,18 @@ impl Options {
             key: None,
             tls: None,
             client: concat!("waxwing-rust/", env!("CARGO_PKG_VERSION")).to_owned(),
+            name: default_name(),
             linger: None,
             outbox_bytes: 1 << 20,
             inbox_bytes: 8 << 20,
         }
     }
+}
+
+fn default_name() -> String {
+    let program = std::env::current_exe().unwrap_or_default();
+    let host = nix::unistd::gethostname().unwrap_or_default();
+    format!("{}@{}", program.file_name().unwrap_or_default().display(), host.display())
 }
 
 /// A handle of one session. Clones are cheap and share the session. The client closes when the last
@@ -142,6 +152,7 @@ impl Client {
         let settings = Settings {
             addresses: options.addresses,
             client: options.client.clone(),
+            name: options.name.clone(),
             linger: options.linger,
         };
         let publish_queue = Arc::new(PublishQueue::new(options.outbox_bytes));
@@ -174,6 +185,8 @@ impl Client {
             options: Arc::clone(&dial_options),
             info: Arc::clone(&connection_info),
             client: options.client,
+            name: options.name,
+            lines: Arc::default(),
         };
         let groups = Arc::new(Groups::new(dialer, Arc::clone(&event_queue), reporter.clone()));
         let client =

@@ -159,6 +159,7 @@ impl From<v1::TopicResult> for TopicResult {
             confirmed: result.confirmed,
             members: result.members,
             error: result.error.map(Into::into),
+            lacks_latest: result.latest && result.position.is_empty(),
         }
     }
 }
@@ -253,9 +254,10 @@ pub(crate) fn proto_duration(duration: Duration) -> prost_types::Duration {
 pub(crate) fn put_request(out: &mut BytesMut, request: Request) {
     use v1::request::Kind;
     let (id, kind) = match request {
-        Request::Hello { id, token, client, linger, epoch, overlap } => {
+        Request::Hello { id, token, client, name, can_move, linger, epoch, overlap } => {
             let linger = linger.map(proto_duration);
-            let hello = v1::Hello { resume_token: token.0, client, linger, epoch, overlap };
+            let resume_token = token.0;
+            let hello = v1::Hello { resume_token, client, linger, epoch, overlap, name, can_move };
             (id, Kind::Hello(hello))
         }
         Request::Subscribe { id, topics, patterns, since } => {
@@ -266,9 +268,9 @@ pub(crate) fn put_request(out: &mut BytesMut, request: Request) {
         Request::Unsubscribe { id, topics, patterns } => {
             (id, Kind::Unsubscribe(v1::SubscribeRequest { topics, patterns, ..Default::default() }))
         }
-        Request::Track { id, update, track, revision } => {
+        Request::Track { id, update, restores, track, revision } => {
             let Track { topic, key, id: which, meta } = (*track).clone();
-            let track = v1::TrackRequest { topic, key, id: which, meta, revision };
+            let track = v1::TrackRequest { topic, key, id: which, meta, revision, restores };
             (id, if update { Kind::Update(track) } else { Kind::Track(track) })
         }
         Request::Untrack { id, untrack } => {

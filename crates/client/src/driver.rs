@@ -28,6 +28,7 @@ use crate::catch_up::CatchUp;
 use crate::connect::{self, Connector, error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::handles::{HandleId, Router};
+use crate::line::Line;
 use crate::one_task::OneTask;
 use crate::queries::{Queries, QueryChannel};
 use crate::request_queue::RequestQueue;
@@ -517,7 +518,8 @@ impl Attachment {
         let end = match &mut self.stream {
             Stream::Connecting(connecting) => match ready!(connecting.as_mut().poll(cx)) {
                 Ok((stream, channel)) => {
-                    let channel = QueryChannel { channel, arrivals: Arc::clone(&stream.arrivals) };
+                    let channel =
+                        QueryChannel { channel, arrivals: Arc::clone(&stream.line.arrivals) };
                     (self.frame_max, self.channel) = (stream.frame_max(), Some(channel));
                     self.stream = Stream::Open(Box::new(stream));
                     return Poll::Ready(Signal::Connected(self.id));
@@ -542,9 +544,9 @@ impl Driver {
         let source = request_queue.source(id, Arc::clone(&self.publish_queue));
         let has_proxy = self.has_proxy;
         let connecting = async move {
-            let executor = Some(OneTask::default());
-            let (stream, mut channel) =
-                SessionStream::reach(&to, &options, source, executor).await?;
+            let line = Arc::new(Line::new(&to, &options, Some(OneTask::default()))?);
+            let stream = SessionStream::reach(&to, &options, source, line).await?;
+            let mut channel = stream.line.channel().await?;
             if has_proxy && let Ok(endpoint) = connect::endpoint(&to.address, options.timeout) {
                 channel = Connector::new(options.tls.as_ref()).connect_lazily(&endpoint);
             }

@@ -2,7 +2,8 @@
 //! nor the bytes of an incomplete frame.
 //!
 //! The answer to a ping can wait behind the answers to earlier queries, so their bytes count as the
-//! session's. Later queries don't, because a proxy may send them to another node.
+//! session's. Later queries don't, because a proxy may send them to another node. A shared
+//! connection leads to one node, so all its bytes count for each stream.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -17,7 +18,8 @@ const GOAWAY: u8 = 7;
 /// What a connection has received.
 #[derive(Debug, Default)]
 pub(crate) struct Arrivals {
-    has_session_bytes: AtomicBool,
+    /// Changes whenever bytes of the session arrive.
+    session_reads: AtomicU32,
     /// The queries of the connection, and those before the oldest unanswered ping.
     queries: AtomicU32,
     earlier_queries: AtomicU32,
@@ -28,9 +30,10 @@ pub(crate) struct Arrivals {
 }
 
 impl Arrivals {
-    /// Whether bytes of the session's stream have arrived since the last call.
-    pub(crate) fn take_session_bytes(&self) -> bool {
-        self.has_session_bytes.swap(false, Ordering::Relaxed)
+    /// Whether bytes of the session have arrived since the call that has set `seen`.
+    pub(crate) fn has_session_bytes(&self, seen: &mut u32) -> bool {
+        let reads = self.session_reads.load(Ordering::Relaxed);
+        std::mem::replace(seen, reads) != reads
     }
 
     pub(crate) fn note_query(&self) {
@@ -49,7 +52,7 @@ impl Arrivals {
             self.has_answer.store(true, Ordering::Relaxed);
         }
         if stream / 2 <= self.earlier_queries.load(Ordering::Relaxed) {
-            self.has_session_bytes.store(true, Ordering::Relaxed);
+            self.session_reads.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -69,6 +72,12 @@ pub(crate) struct FrameWatch {
 }
 
 impl FrameWatch {
+    pub(crate) fn shared() -> Self {
+        let all = || AtomicU32::new(u32::MAX);
+        let arrivals = Arrivals { queries: all(), earlier_queries: all(), ..Arrivals::default() };
+        Self { arrivals: Arc::new(arrivals), ..Self::default() }
+    }
+
     pub(crate) fn read(&mut self, mut bytes: &[u8]) {
         while let [first, rest @ ..] = bytes {
             if self.payload_left > 0 {
@@ -106,9 +115,11 @@ mod tests {
             arrivals.note_query();
             arrivals.note_ping();
         }
+        let mut seen = 0;
+        arrivals.has_session_bytes(&mut seen);
         for (stream, counts) in [(3, true), (5, false)] {
             arrivals.note_data(stream);
-            assert_eq!(arrivals.take_session_bytes(), counts);
+            assert_eq!(arrivals.has_session_bytes(&mut seen), counts);
         }
     }
 
@@ -127,7 +138,10 @@ mod tests {
                 let mut watch = FrameWatch::default();
                 [&others[..], &last].concat().chunks(size).for_each(|bytes| watch.read(bytes));
                 let (arrivals, cx) = (watch.arrivals, Context::from_waker(Waker::noop()));
-                assert_eq!((arrivals.take_session_bytes(), arrivals.has_go_away(&cx)), expected);
+                assert_eq!(
+                    (arrivals.has_session_bytes(&mut 0), arrivals.has_go_away(&cx)),
+                    expected
+                );
             }
         }
     }

@@ -62,6 +62,7 @@ mod handles;
 mod idle_timeout;
 mod inbox;
 mod lease;
+mod line;
 mod liveness;
 mod message;
 mod one_task;

@@ -120,6 +120,7 @@ pub(crate) struct Liveness {
     timer: Interval,
     checks: u64,
     silent_checks: u32,
+    seen_reads: u32,
     /// The client has read frames since the last check.
     pub(crate) has_frames: bool,
 }
@@ -130,7 +131,7 @@ impl Liveness {
         let mut timer = tokio::time::interval(CHECK);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         timer.reset();
-        Self { pings, timer, checks: 0, silent_checks: 0, has_frames: false }
+        Self { pings, timer, checks: 0, silent_checks: 0, seen_reads: 0, has_frames: false }
     }
 
     /// A stream that the client does not read may be silent. It gets no ping, because the reply
@@ -146,7 +147,8 @@ impl Liveness {
             state.notice_pause(now);
             state.checked = Some(now);
             let is_read = is_read || state.awaited.is_some();
-            let has_heard = arrivals.take_session_bytes() | std::mem::take(&mut self.has_frames);
+            let has_heard = arrivals.has_session_bytes(&mut self.seen_reads)
+                | std::mem::take(&mut self.has_frames);
             self.silent_checks = if has_heard || !is_read { 0 } else { self.silent_checks + 1 };
             if self.silent_checks >= SILENT_CHECKS_MAX {
                 let limit = humantime::format_duration(SILENCE_MAX);

@@ -100,6 +100,9 @@ pub struct TopicResult {
     pub confirmed: u32,
     pub members: u32,
     pub error: Option<ServerError>,
+    /// The topic has a latest value. The node does not send it again, because the session has
+    /// subscribed before.
+    pub lacks_latest: bool,
 }
 
 /// The outcome of a publish.

@@ -41,6 +41,8 @@ impl RawStream {
             id: HELLO_ID,
             token: TokenBytes::default(),
             client: client.to_owned(),
+            name: String::new(),
+            can_move: false,
             linger: Some(Duration::ZERO),
             epoch: 0,
             overlap: false,

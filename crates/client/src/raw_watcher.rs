@@ -48,7 +48,8 @@ impl RawWatcher {
     ) -> Result<Self, String> {
         let topic = track.topic.clone();
         let track = Arc::new(track);
-        let track = Request::Track { id: TRACK_ID, update: false, track, revision: 1 };
+        let track =
+            Request::Track { id: TRACK_ID, update: false, restores: false, track, revision: 1 };
         let watch = Request::Watch { id: WATCH_ID, topic, counts_only: false };
         let stream = RawStream::open(channel, metadata, client, vec![track, watch]).await?;
         let mut watcher = Self { stream, more: false };

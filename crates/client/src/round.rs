@@ -26,6 +26,8 @@ pub(crate) struct Round {
     untried: VecDeque<String>,
     running_firsts: usize,
     repeats: usize,
+    /// The next address is tried alone for `NEXT_REPEAT`.
+    has_head_start: bool,
     pub(crate) next_at: Time,
 }
 
@@ -33,7 +35,20 @@ impl Round {
     pub(crate) fn new(addresses: impl IntoIterator<Item = String>, start: Time) -> Self {
         let untried = VecDeque::from_iter(addresses);
         let failures = untried.iter().map(|address| (address.clone(), String::new())).collect();
-        Self { failures, untried, running_firsts: 0, repeats: 0, next_at: start }
+        Self {
+            failures,
+            untried,
+            running_firsts: 0,
+            repeats: 0,
+            has_head_start: false,
+            next_at: start,
+        }
+    }
+
+    /// Begins with this address, and gives it time, so that a busy node loses to no other one.
+    pub(crate) fn prefer(&mut self, target: Option<&String>) {
+        self.untried.make_contiguous().sort_by_key(|address| Some(address) != target);
+        self.has_head_start = target.is_some();
     }
 
     /// Returns the try that the caller must start.
@@ -42,7 +57,8 @@ impl Round {
             return None;
         }
         let first = self.untried.pop_front();
-        self.next_at = now + if self.untried.is_empty() { NEXT_REPEAT } else { NEXT_ADDRESS };
+        let is_alone = std::mem::take(&mut self.has_head_start) || self.untried.is_empty();
+        self.next_at = now + if is_alone { NEXT_REPEAT } else { NEXT_ADDRESS };
         if let Some(address) = first {
             self.running_firsts += 1;
             return Some(Try { address, repeat: 0 });
@@ -86,6 +102,16 @@ impl Round {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn preferred_address_has_a_head_start() {
+        let mut round = Round::new(["a", "b", "c"].map(str::to_owned), Time::ZERO);
+        round.prefer(Some(&"b".to_owned()));
+        for (at, address) in [(0, "b"), (2_000, "a"), (2_250, "c")] {
+            assert_eq!(round.next_at, Time::from_millis(at));
+            assert_eq!(round.next(round.next_at).unwrap().address, address);
+        }
+    }
 
     #[test]
     fn addresses_overlap_and_repeat_until_all_fail() {

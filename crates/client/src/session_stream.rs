@@ -1,4 +1,4 @@
-//! One stream of `Session.Open`, on a connection of its own.
+//! One stream of `Session.Open`.
 //!
 //! A node starts its response before the hello. So a client finds a running node first, and sends
 //! its hello only to that one.
@@ -10,16 +10,14 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use tonic::Status;
-use tonic::transport::Channel;
 use waxwing_base::grpc::messages;
 use waxwing_proto::frames::FrameSource;
 
 use crate::codec::{self, ServerEvent};
-use crate::connect::{self, Connector, reason};
+use crate::connect;
 use crate::dial_options::{DIAL_MAX, DialOptions};
-use crate::frame_watch::{Arrivals, FrameWatch};
+use crate::line::Line;
 use crate::liveness::{Liveness, Pinging, Pings};
-use crate::one_task::OneTask;
 use crate::reader::Reader;
 use crate::round::Try;
 use crate::session::GoAway;
@@ -31,15 +29,12 @@ const EARLY_FRAME_HEADER: &str = "x-waxwing-early-frame";
 /// The time without a response until the client sends an empty frame, because a proxy may pass a
 /// request only with data.
 const FLUSH_PROXY: Duration = Duration::from_millis(500);
-/// The silence before an HTTP/2 ping. It occurs only while the client does not read the stream,
-/// because the client otherwise pings with a request every 5 seconds.
-const HTTP2_PING: Duration = Duration::from_secs(7);
 
 #[derive(Debug)]
 pub(crate) struct SessionStream {
     reader: Reader,
     pings: Arc<Pings>,
-    pub(crate) arrivals: Arc<Arrivals>,
+    pub(crate) line: Arc<Line>,
     /// Set by the welcome.
     liveness: Option<Liveness>,
     has_go_away: bool,
@@ -52,51 +47,38 @@ pub(crate) struct SessionStream {
 impl SessionStream {
     /// Returns when a node has started its response. The error names the step that was late.
     pub(crate) async fn reach(
-        Try { address, repeat }: &Try,
+        to: &Try,
         options: &DialOptions,
         source: impl FrameSource + Unpin,
-        executor: Option<OneTask>,
-    ) -> Result<(Self, Channel), Status> {
-        let (watch, pings) = (FrameWatch::default(), Pings::new());
-        let arrivals = Arc::clone(&watch.arrivals);
-        let mut connector = Connector::new(options.tls.as_ref()).watched(watch, HTTP2_PING);
-        connector.tcp.skipped = *repeat;
-        let step = Arc::clone(&connector.tcp.step);
+        line: Arc<Line>,
+    ) -> Result<Self, Status> {
+        let pings = Pings::new();
         let source = Pinging { source, pings: Arc::clone(&pings) };
         let opening = Box::pin(async {
-            let mut endpoint = connect::endpoint(address, connect::IDLE)
-                .map_err(|error| Status::unavailable(error.to_string()))?;
-            if let Some(executor) = executor {
-                endpoint = endpoint.executor(executor);
-            }
-            let channel = connector.connect(&endpoint).await;
-            let channel = channel.map_err(|error| Status::unavailable(reason(&error)))?;
+            let channel = line.channel().await?;
             let mut metadata = options.metadata();
             metadata.insert(EARLY_FRAME_HEADER, 1.into());
-            let mut response = pin!(connect::open(channel.clone(), &metadata, source));
-            let reader = if let Ok(reader) = timeout(FLUSH_PROXY, &mut response).await {
-                reader
-            } else {
-                pings.send_empty_frame();
-                response.await
-            };
-            Ok::<_, Status>((reader?, channel))
+            let mut response = pin!(connect::open(channel, &metadata, source));
+            if let Ok(reader) = timeout(FLUSH_PROXY, &mut response).await {
+                return reader;
+            }
+            pings.send_empty_frame();
+            response.await
         });
-        let limit = if *repeat == 0 { options.timeout } else { options.timeout.min(DIAL_MAX) };
-        let opened = timeout(limit, opening).await;
-        let (reader, channel) =
-            opened.map_err(|_| Status::unavailable(step.lock().too_late()))??;
+        let limit = if to.repeat == 0 { options.timeout } else { options.timeout.min(DIAL_MAX) };
+        let late = |_| Err(line.too_late());
+        let opened = timeout(limit, opening).await.unwrap_or_else(late);
+        let reader = opened.inspect_err(|_| line.retire())?;
         let (liveness, failure) = (None, None);
-        let stream = Self {
+        Ok(Self {
             reader,
             pings,
-            arrivals,
+            line,
             liveness,
             has_go_away: false,
             follows_proxy: false,
             failure,
-        };
-        Ok((stream, channel))
+        })
     }
 
     /// The size of the largest message that the node accepts.
@@ -127,13 +109,26 @@ impl SessionStream {
         is_paused: bool,
         events: &mut Vec<ServerEvent>,
     ) -> Poll<Option<Result<(), Status>>> {
+        let read = ready!(self.poll_frames(cx, is_paused, events));
+        if self.has_go_away || matches!(read, Some(Err(_))) {
+            self.line.retire();
+        }
+        Poll::Ready(read)
+    }
+
+    fn poll_frames(
+        &mut self,
+        cx: &mut Context<'_>,
+        is_paused: bool,
+        events: &mut Vec<ServerEvent>,
+    ) -> Poll<Option<Result<(), Status>>> {
         self.failure.take().map_or(Ok(()), Err)?;
         if let Some(liveness) = &mut self.liveness {
-            liveness.check(cx, !is_paused, &self.arrivals)?;
+            liveness.check(cx, !is_paused, &self.line.arrivals)?;
         }
         let is_read = !is_paused || self.pings.is_awaited();
         let run = if is_read { self.reader.poll_run(cx) } else { Poll::Pending };
-        if run.is_pending() && self.follows_proxy && self.arrivals.has_go_away(cx) {
+        if run.is_pending() && self.follows_proxy && self.line.arrivals.has_go_away(cx) {
             (self.has_go_away, self.follows_proxy) = (true, false);
             let go_away = GoAway { reason: PROXY_CLOSES.to_owned(), endpoints: Vec::new() };
             events.push(ServerEvent::GoAway(go_away));
@@ -153,7 +148,7 @@ impl SessionStream {
             ServerEvent::Welcome(_) => {
                 self.liveness = Some(Liveness::new(Arc::clone(&self.pings)));
                 // A proxy that allows one call for each connection would cause endless moves.
-                self.follows_proxy = !self.arrivals.has_go_away(cx);
+                self.follows_proxy = !self.line.arrivals.has_go_away(cx);
             }
             ServerEvent::Reply(reply) => return !self.pings.on_reply(reply.id),
             ServerEvent::GoAway(_) => {

@@ -266,7 +266,7 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing._check_event(event text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
   PERFORM waxwing._check_text('event', event, 1, 255);
-  IF event ~ '^\s*(phx_|presence_|chan_reply_)' THEN
+  IF event ~ '^\s*(phx_|presence_|chan_reply_|gap\s*$)' THEN
     PERFORM waxwing._refuse(400, format('the event %L is reserved', event), 'use another name');
   END IF;
 END $$;

@@ -94,6 +94,8 @@ pub(super) struct Hello {
     pub(super) linger: Option<Duration>,
     pub(super) epoch: u64,
     pub(super) overlap: bool,
+    pub(super) name: Box<str>,
+    pub(super) can_move: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -139,7 +141,8 @@ pub(super) fn request(bytes: Bytes) -> Result<(u64, Result<Decoded, BrokerError>
             Ok(SessionRequest::Unsubscribe(subscriptions::names(request)))
         }
         Some(RequestKind::Track(request)) => {
-            Ok(SessionRequest::Track(Verb::Track, presence::track(request)))
+            let verb = if request.restores { Verb::Restore } else { Verb::Track };
+            Ok(SessionRequest::Track(verb, presence::track(request)))
         }
         Some(RequestKind::Update(request)) => {
             Ok(SessionRequest::Track(Verb::Update, presence::track(request)))
@@ -173,7 +176,7 @@ pub(super) fn request(bytes: Bytes) -> Result<(u64, Result<Decoded, BrokerError>
 }
 
 fn hello(request: v1::Hello) -> Result<SessionRequest, BrokerError> {
-    let v1::Hello { resume_token, client, linger, epoch, overlap } = request;
+    let v1::Hello { resume_token, client, linger, epoch, overlap, name, can_move } = request;
     let linger = duration(linger)?;
     Ok(SessionRequest::Hello(Hello {
         token: TokenBytes(resume_token),
@@ -181,6 +184,8 @@ fn hello(request: v1::Hello) -> Result<SessionRequest, BrokerError> {
         linger,
         epoch,
         overlap,
+        name: name.into(),
+        can_move,
     }))
 }
 

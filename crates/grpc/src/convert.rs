@@ -147,6 +147,9 @@ pub fn session_info(report: SessionReport, node: &NodeName) -> v1::SessionInfo {
         namespace: report.namespace.to_string(),
         front: report.front.to_owned(),
         client: report.client,
+        name: report.name,
+        group: report.group,
+        users: report.users,
         address: report.address,
         state: if report.attached { "attached" } else { "lingering" }.to_owned(),
         epoch: report.epoch,
@@ -176,7 +179,7 @@ pub fn topic_row(report: TopicReport) -> v1::TopicInfo {
 pub fn topic_info(mut report: TopicReport, me: &NodeName) -> v1::TopicInfo {
     let own = (me.clone(), report.local_subscriptions);
     let mut patterns = std::mem::take(&mut report.patterns);
-    let mut len = 0;
+    let (all, mut len) = (patterns.len(), 0);
     patterns.retain(|pattern| {
         len += pattern.len() + PATTERN_PREFIX_LEN;
         len <= PATTERNS_LEN_MAX
@@ -192,7 +195,14 @@ pub fn topic_info(mut report: TopicReport, me: &NodeName) -> v1::TopicInfo {
         waiting: group.waiting,
         oldest: group.oldest.as_ref().and_then(|(age, _)| (*age).try_into().ok()),
     });
-    v1::TopicInfo { members, patterns, groups: groups.collect(), ..topic_row(report) }
+    let more_patterns = (all - patterns.len()) as u64;
+    v1::TopicInfo {
+        members,
+        patterns,
+        more_patterns,
+        groups: groups.collect(),
+        ..topic_row(report)
+    }
 }
 
 pub fn member_info(row: MemberStatus) -> v1::MemberInfo {

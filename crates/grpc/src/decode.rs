@@ -17,10 +17,11 @@ use bytes::{Bytes, BytesMut};
 use prost::encoding::{DecodeContext, decode_key, decode_varint, skip_field};
 use waxwing_base::protobuf::Fields;
 use waxwing_base::types::{Namespace, Topic, TopicHasher};
-use waxwing_broker::{BrokerError, check_sizes};
+use waxwing_broker::{BrokerError, check_event, check_sizes};
 use waxwing_config::Limits;
 use waxwing_proto::frames::{PREFIX_LEN, put_prefix};
 use waxwing_pubsub::once::OnceKey;
+use waxwing_pubsub::web::event_of;
 use waxwing_pubsub::{Messages, Span};
 use waxwing_router::Confirm;
 
@@ -265,6 +266,7 @@ impl Requests<'_> {
         let topic = topic?;
         for (payload, fields) in messages.iter() {
             check_sizes(payload.len(), fields.len(), self.limits)?;
+            check_event(event_of(fields))?;
         }
         flags.confirm = wanted(flags.confirm, id);
         let ids = if id == 0 { Vec::new() } else { vec![id] };
@@ -381,7 +383,7 @@ fn recognise_publish(frames: &[u8], publish: Range<usize>) -> Option<Publish<'_>
             }
             EVENT | HEADERS => {
                 if key == EVENT {
-                    std::str::from_utf8(&frames[fields.bytes()?]).ok()?;
+                    check_event(std::str::from_utf8(&frames[fields.bytes()?]).ok()?).ok()?;
                 } else {
                     let entry = fields.bytes()?;
                     recognise_header(frames, entry)?;

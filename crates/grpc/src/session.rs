@@ -126,7 +126,7 @@ async fn open_session(
             return Err(status(Code::FailedPrecondition, "no_hello", early));
         }
     };
-    let Hello { token, client, linger, epoch, overlap } = hello;
+    let Hello { token, client, linger, epoch, overlap, name, can_move } = hello;
     let token = token.0.to_vec();
     let connect_request = ConnectRequest {
         auth,
@@ -143,6 +143,7 @@ async fn open_session(
         .open(connect_request, &SessionEncoder)
         .await
         .map_err(|error| convert::status_of(&error))?;
+    attachment.set_server(&name, can_move);
     Ok((attachment, id))
 }
 

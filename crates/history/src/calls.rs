@@ -286,6 +286,15 @@ impl HistoryService {
             Call::Read(read) => self.read_here(&read),
             Call::Delete(..) => Reply::Refused("a deletion needs `delete_here`".to_owned()),
             Call::Keys(keys) => Reply::Keys(self.keys_here(&keys)),
+            Call::TopicKeys { topic, start, after, from_ms } => {
+                let keys =
+                    |log: &Log| Reply::TopicKeys(start, log.keys_after(&topic, after, from_ms));
+                if start == history.start() {
+                    return keys(&history.own.lock());
+                }
+                let answer = history.copies.lock().log(start).map(|(log, _)| keys(log));
+                answer.unwrap_or_else(|| Reply::Refused("this node has no such log".to_owned()))
+            }
             Call::Notes => Reply::Notes(self.store_notes()),
             Call::Restored { start, node, upto, ended_at, generation } => {
                 self.on_restored(start, &node, upto, ended_at, generation);

@@ -14,7 +14,7 @@ use waxwing_base::types::{Time, Topic, TopicHasher};
 use waxwing_proto::peer as pb;
 use waxwing_pubsub::history::budget::{Offer, Usage};
 use waxwing_pubsub::history::copies::{CountingCopy, Tail};
-use waxwing_pubsub::history::log::{Deletion, Items, NewerTopics};
+use waxwing_pubsub::history::log::{Deletion, Items, NewerTopics, TopicKeys};
 use waxwing_pubsub::history::{LogPart, Position, Since, Stamp, Start, StartInfo};
 use waxwing_pubsub::once::{KeyUse, OnceKey, SeenKey};
 
@@ -66,6 +66,13 @@ pub(super) enum Call {
     Latest(Vec<(Topic, Stamp)>),
     /// Looks up the keys of latest values.
     Keys(Vec<(Topic, OnceKey)>),
+    /// Requests the keys that a log has of a topic, after a number and from a time on.
+    TopicKeys {
+        topic: Topic,
+        start: Start,
+        after: u64,
+        from_ms: u64,
+    },
 }
 
 /// Reads topics from the receiver's log, and from its copies of starts that are not live for the
@@ -102,6 +109,7 @@ pub(super) enum Reply {
     },
     Latest,
     Keys(KeysAnswer),
+    TopicKeys(Start, TopicKeys),
     Notes(StoreNotes),
     Refused(String),
 }
@@ -201,6 +209,13 @@ pub(super) fn call(call: &Call, now: Time) -> Bytes {
         Call::Keys(keys) => {
             Kind::Keys(pb::KeysWanted { keys: keys.iter().map(to_wanted).collect() })
         }
+        Call::TopicKeys { topic, start, after, from_ms } => Kind::TopicKeys(pb::TopicKeysWanted {
+            namespace: topic.namespace().to_string(),
+            topic: topic.to_string(),
+            start: start.to_string(),
+            after: *after,
+            from_ms: *from_ms,
+        }),
     };
     pb::HistoryCall { kind: Some(kind) }.encode_to_vec().into()
 }
@@ -269,6 +284,10 @@ pub(super) fn parse_call(
         Kind::Keys(pb::KeysWanted { keys }) => {
             Call::Keys(keys.iter().map(|it| parse_wanted(it, hasher)).collect::<Result<_, _>>()?)
         }
+        Kind::TopicKeys(pb::TopicKeysWanted { namespace, topic, start, after, from_ms }) => {
+            let topic = parse_topic(&namespace, topic.as_bytes(), hasher)?;
+            Call::TopicKeys { topic, start: required_start(&start)?, after, from_ms }
+        }
     })
 }
 
@@ -323,6 +342,12 @@ pub(super) fn reply(reply: &Reply) -> Bytes {
             keys: keys.iter().map(to_found).collect(),
             logged: logged.iter().map(to_id).collect(),
         }),
+        Reply::TopicKeys(start, TopicKeys { keys, upto, more }) => Kind::TopicKeys(pb::TopicKeys {
+            start: start.to_string(),
+            keys: keys.iter().map(to_key).collect(),
+            upto: *upto,
+            more: *more,
+        }),
         Reply::Notes(notes) => Kind::Notes(to_notes(notes)),
         Reply::Refused(why) => Kind::Refused(why.clone()),
     };
@@ -373,6 +398,11 @@ pub(super) fn parse_reply(bytes: Bytes, hasher: &TopicHasher) -> Result<Reply, C
                 logged.set(start, number);
             }
             Reply::Keys(KeysAnswer { keys: found.keys.iter().map(parse_found).collect(), logged })
+        }
+        Kind::TopicKeys(pb::TopicKeys { start, keys, upto, more }) => {
+            let start = required_start(&start)?;
+            let keys = keys.iter().filter_map(|key| parse_key(key, start)).collect();
+            Reply::TopicKeys(start, TopicKeys { keys, upto, more })
         }
         Kind::Notes(notes) => Reply::Notes(parse_notes(notes, hasher)?),
         Kind::Refused(why) => Reply::Refused(why),

@@ -30,6 +30,7 @@
 //! - `joins`: gives clients that return what they have missed.
 //! - `catch_up`: does the same for subscribers after a loss, and after a slow phase.
 //! - `fill`: puts the messages into mailboxes, for `joins` and `catch_up`.
+//! - `earlier_keys`: teaches this node the idempotency keys that a read does not list.
 //! - `ends`: finds the last messages of nodes that are gone.
 //! - `learning`: finds the starts that this node has missed.
 //! - `witnesses`: decides whether this node has met enough nodes to prove a read complete.
@@ -49,6 +50,7 @@ mod codec;
 pub mod convert;
 mod copier;
 mod deletion;
+mod earlier_keys;
 mod ends;
 mod fill;
 mod joins;
@@ -134,6 +136,7 @@ pub struct HistoryService {
     overlap: overlap::Overlap,
     latest: latest::LatestAnnouncements,
     expected_keys: value_keys::KeyIndex,
+    learned_keys: earlier_keys::LearnedKeys,
     subscribers: Subscribers,
     learning: learning::Learning,
     witnesses: witnesses::Witnesses,
@@ -191,6 +194,7 @@ impl HistoryService {
             overlap: overlap::Overlap::default(),
             latest: latest::LatestAnnouncements::default(),
             expected_keys: value_keys::KeyIndex::default(),
+            learned_keys: earlier_keys::LearnedKeys::default(),
             subscribers: Subscribers::default(),
             learning: learning::Learning::new(clock.now()),
             witnesses: witnesses::Witnesses::default(),

@@ -11,7 +11,7 @@ use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use waxwing_base::history_rules::Keep;
-use waxwing_base::types::{Time, Topic};
+use waxwing_base::types::{NodeName, Time, Topic};
 use waxwing_membership::Member;
 use waxwing_pubsub::Batch;
 use waxwing_pubsub::history::copies::OMITTED_AFTER;
@@ -173,8 +173,9 @@ impl HistoryService {
                 self.note_returns();
                 let is_cut_off = was_cut_off || self.cut_off_since().is_some();
                 let heard = Arc::new(heard);
-                for parts in topics {
+                for mut parts in topics {
                     let Some(group) = groups.pop_front() else { break };
+                    self.list_repeated(&group.topic, &mut parts);
                     let (heard, recent, unread) = (heard.clone(), recent.clone(), unread.clone());
                     let keep = self.registry.history().keep(&group.topic);
                     let age = keep.unwrap_or(Keep::MAX).age;
@@ -219,38 +220,47 @@ impl HistoryService {
             })
         };
         let (members, mut calls) = (self.membership.members(), Vec::new());
+        // Each node's parts for a group.
+        let mut found: Vec<(&NodeName, usize, Vec<LogPart>)> = Vec::new();
         for Member { name, .. } in members.live_peers() {
             let mut places = Vec::new();
             for (place, (group, summaries)) in groups.iter().zip(&summaries).enumerate() {
                 let reads = group.requests.iter().map(|request| &request.wanted);
                 match summaries.and_then(|it| it.answer(name, &group.topic, reads)) {
-                    Some(parts) => answers.topics[place].extend(parts),
+                    Some(parts) => found.push((name, place, parts.collect())),
                     None => places.push(place),
                 }
             }
             if !places.is_empty() {
                 let call = read(&places);
-                calls.push(async move { (places, self.call_if_healthy(name, &call).await) });
+                calls.push(async move { (name, places, self.call_if_healthy(name, &call).await) });
             }
         }
         let mut replies = join_all(calls).await;
         let all: Vec<usize> = (0..groups.len()).collect();
         let own = self.answer_call(&self.name, read(&all));
-        replies.push((all, Ok(own)));
-        for (places, reply) in replies {
+        replies.push((&self.name, all, Ok(own)));
+        for (name, places, reply) in replies {
             match reply {
                 Ok(Reply::Read { topics, heard }) if !topics.is_empty() => {
                     if let Some(unanswered) = places.get(topics.len()) {
                         answers.topics.truncate(*unanswered);
                     }
-                    for (place, parts) in places.into_iter().zip(topics) {
-                        if let Some(all) = answers.topics.get_mut(place) {
-                            all.extend(parts);
-                        }
-                    }
+                    found.extend(places.into_iter().zip(topics).map(|(at, it)| (name, at, it)));
                     heard.into_iter().for_each(|heard| heard.add_to(&mut answers.heard));
                 }
                 _ => answers.is_incomplete = true,
+            }
+        }
+        for (name, place, parts) in found {
+            let Some(all) = answers.topics.get_mut(place) else { continue };
+            let Group { topic, since, .. } = groups[place];
+            if !matches!(since, Since::Position(_))
+                || self.learn_unlisted(name, topic, &parts).await
+            {
+                all.extend(parts);
+            } else {
+                answers.is_incomplete = true;
             }
         }
         answers

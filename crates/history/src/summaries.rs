@@ -76,7 +76,9 @@ fn answers(summary: &LogPart, wanted: &ReadRange) -> bool {
 
 /// Whether no log has messages or keys of the topic.
 fn is_empty(parts: &[LogPart]) -> bool {
-    parts.iter().all(|part| !part.items.more && part.items.keys.is_empty())
+    parts
+        .iter()
+        .all(|part| !part.items.more && part.items.keys.is_empty() && part.items.unlisted_upto == 0)
 }
 
 /// Removes the parts of each empty summary that equals the last empty one with parts.

@@ -95,6 +95,7 @@ impl HistoryService {
             if self.registry.has_keys() {
                 let limit = self.limits.get().history / HISTORY_BYTES_PER_KEY;
                 self.registry.keys().expire(limit, self.clock.unix_ms());
+                self.learned_keys.expire(self.clock.unix_ms());
             }
             if !history.is_on() {
                 continue;

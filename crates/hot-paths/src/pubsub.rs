@@ -69,7 +69,11 @@ pub(super) fn publish_with_history() -> Box<dyn FnMut()> {
     let mailboxes = mailboxes(&registry, &topic);
     Box::new(move || {
         let mut cx = Context::from_waker(Waker::noop());
-        let kept = KeptPublish { keep: Keep { messages: 50, ..Keep::DEFAULT }, user: None };
+        let kept = KeptPublish {
+            keep: Keep { messages: 50, ..Keep::DEFAULT },
+            user: None,
+            keeps_order: false,
+        };
         let messages = Messages::single(Bytes::from_static(PAYLOAD));
         let make = |first| Batch::local(head(&topic, first, 1), messages, origin.clone());
         let publish = registry.publish_kept(&topic, 1, Time::ZERO, kept, SmallVec::new, make);

@@ -19,7 +19,7 @@ use serde_json::value::RawValue;
 use waxwing_broker::AuthContext;
 use waxwing_front::headers::DEV_TOKEN_HEADER;
 use waxwing_front::json::Json;
-use waxwing_status::{Developer, StatusHandle};
+use waxwing_status::{Developer, FollowedContent, StatusHandle};
 
 use super::context::HttpContext;
 use super::error::ApiError;
@@ -36,6 +36,9 @@ struct MessagesQuery {
 struct Messages {
     /// The oldest first, in the form of history.
     messages: Vec<Box<RawValue>>,
+    /// As in `FollowedContent`.
+    follower: String,
+    more: u64,
 }
 
 /// `None` unless a local request has the token of `waxwing dev`.
@@ -83,7 +86,7 @@ async fn messages(
 ) -> Result<Response, ApiError> {
     let developer = require(developer, &method).await?;
     let MessagesQuery { topic } = query(&uri, "?topic=")?;
-    let batches = developer.follow(auth.namespace(), &topic)?;
+    let FollowedContent { follower, batches, more } = developer.follow(auth.namespace(), &topic)?;
     let messages = batches.iter().flat_map(|batch| history::codec::encode(batch).0).collect();
-    Ok(Json(Messages { messages }).into_response())
+    Ok(Json(Messages { messages, follower, more }).into_response())
 }

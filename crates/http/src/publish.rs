@@ -18,7 +18,7 @@ use prost::encoding::encoded_len_varint;
 use serde::de::{Deserializer, Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use waxwing_base::traceparent;
-use waxwing_broker::{AuthContext, BrokerError, RateDecision, check_sizes};
+use waxwing_broker::{AuthContext, BrokerError, RateDecision, check_event, check_sizes};
 use waxwing_config::Limits;
 use waxwing_front::headers::EVENT_HEADER;
 use waxwing_front::json::{Json, json_response};
@@ -384,6 +384,7 @@ fn payload(item: &Item, limits: &Limits) -> Result<Vec<u8>, ApiError> {
         }
     };
     check_sizes(payload.len(), fields_len(item), limits).inspect_err(BrokerError::count)?;
+    check_event(&item.event)?;
     Ok(payload)
 }
 

@@ -208,7 +208,7 @@ impl Gossip {
         notify: impl Fn() + Send + Sync + 'static,
     ) -> ListenerHandle {
         self.handle.chitchat().lock().await.subscribe_event("", move |change| {
-            if change.key != record::LOAD {
+            if ![record::LOAD, record::MOVABLE].contains(&change.key) {
                 notify();
             }
         })

@@ -152,6 +152,8 @@ pub struct ControlGroup {
 pub struct Load {
     pub sessions: u64,
     pub presences: u64,
+    /// The part of `sessions` that `waxwing rebalance` can move. `None` if the member moves none.
+    pub movable: Option<u64>,
 }
 
 /// The members of the cluster in one node's view, including that node. Each name has its highest

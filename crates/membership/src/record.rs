@@ -23,6 +23,7 @@ pub(super) const SENTINEL_NAMES: &str = "masters";
 const VERSION: &str = "ver";
 const STATUS: &str = "status";
 pub(super) const LOAD: &str = "load";
+pub(super) const MOVABLE: &str = "movable";
 const CONTROL: &str = "control";
 const CONTROL_FORMAT: &str = "control_format";
 const RULES: &str = "rules";
@@ -88,7 +89,7 @@ impl NodeRecord {
         self != earlier && *self != Self { load: self.load, ..earlier.clone() }
     }
 
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 18] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 19] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -99,6 +100,7 @@ impl NodeRecord {
             (SENTINEL_NAMES, self.sentinel_names.clone()),
             (VERSION, self.version.clone()),
             (LOAD, format!("{} {}", self.load.sessions, self.load.presences)),
+            (MOVABLE, self.load.movable.map(|it| it.to_string()).unwrap_or_default()),
             (CONTROL, self.control.as_ref().map(control_text).unwrap_or_default()),
             (CONTROL_FORMAT, control_format.unwrap_or_default()),
             (RULES, self.rules.map(|rules| format!("{rules:016x}")).unwrap_or_default()),
@@ -126,7 +128,7 @@ impl NodeRecord {
                 redis_plain: text(REDIS_PLAIN),
             },
             version: text(VERSION),
-            load: get(LOAD).and_then(load).unwrap_or_default(),
+            load: get(LOAD).and_then(|text| load(text, get(MOVABLE))).unwrap_or_default(),
             control: get(CONTROL).and_then(|text| control(text, get(CONTROL_FORMAT))),
             rules: get(RULES).and_then(|text| u64::from_str_radix(text, 16).ok()),
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
@@ -155,9 +157,10 @@ fn traits(text: &str) -> MemberTraits {
     MemberTraits { requires_keys: has(REQUIRES_KEYS), decrypts_state: has(DECRYPTS_STATE) }
 }
 
-fn load(text: &str) -> Option<Load> {
+fn load(text: &str, movable: Option<&str>) -> Option<Load> {
     let (sessions, presences) = text.split_once(' ')?;
-    Some(Load { sessions: sessions.parse().ok()?, presences: presences.parse().ok()? })
+    let movable = movable.and_then(|movable| movable.parse().ok());
+    Some(Load { sessions: sessions.parse().ok()?, presences: presences.parse().ok()?, movable })
 }
 
 /// Format: `id durable group written continues lacks_copy is_fresh`. A `-` stands for a missing
@@ -206,7 +209,8 @@ pub(super) fn quantised(load: Load) -> Load {
         let step = 10u64.pow(exact.checked_ilog10().unwrap_or(0).saturating_sub(2));
         exact / step * step
     };
-    Load { sessions: coarse(load.sessions), presences: coarse(load.presences) }
+    let movable = load.movable.map(coarse);
+    Load { sessions: coarse(load.sessions), presences: coarse(load.presences), movable }
 }
 
 #[cfg(test)]
@@ -226,7 +230,7 @@ mod tests {
             },
             version: "0.1.0".to_owned(),
             state: MemberState::Draining,
-            load: Load { sessions: 120, presences: 1_200 },
+            load: Load { sessions: 120, presences: 1_200, movable: Some(12) },
             control: Some(RaftMembership {
                 id: 0x9f,
                 durable: true,
@@ -311,10 +315,10 @@ mod tests {
         for (exact, coarse) in
             [(0, 0), (9, 9), (120, 120), (999, 999), (1_234, 1_230), (987_654, 987_000)]
         {
-            let load = Load { sessions: exact, presences: 0 };
+            let load = Load { sessions: exact, ..Load::default() };
             assert_eq!(quantised(load).sessions, coarse);
         }
-        let most = Load { sessions: u64::MAX, presences: u64::MAX };
+        let most = Load { sessions: u64::MAX, presences: u64::MAX, movable: Some(u64::MAX) };
         assert_eq!(quantised(most).sessions, 18_400_000_000_000_000_000);
     }
 

@@ -669,10 +669,10 @@ async fn join_without_answer_names_the_seed() {
 #[tokio::test]
 async fn state_and_load_reach_all_members() {
     let (a, b, c) = three().await;
-    b.handle.set_load(Load { sessions: 12_345, presences: 7 });
+    b.handle.set_load(Load { sessions: 12_345, presences: 7, movable: Some(3) });
     b.handle.set_state(MemberState::Draining);
     all_see(&[&a, &b, &c], "a ready, b draining, c ready").await;
-    let coarse = Load { sessions: 12_300, presences: 7 };
+    let coarse = Load { sessions: 12_300, presences: 7, movable: Some(3) };
     until("the load is seen", || {
         [&a, &b, &c].iter().all(|node| node.member(&b).is_some_and(|it| it.load == coarse))
     })

@@ -24,7 +24,8 @@ pub(super) async fn report(parts: Arc<Parts>) {
         let all = parts.replicator.own_presences();
         let of_occupancy = parts.occupancy.as_ref().map_or(0, Occupancy::records);
         let presences = all.saturating_sub(parts.handlers.records() + of_occupancy);
-        parts.membership.set_load(Load { sessions, presences });
+        let movable = Some(parts.broker.movable().count);
+        parts.membership.set_load(Load { sessions, presences, movable });
 
         let digest = members.borrow_and_update().digest();
         let is_copied = parts.router.history().is_confirmed_copied();

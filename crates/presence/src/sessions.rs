@@ -8,7 +8,8 @@ use foldhash::fast::RandomState;
 use waxwing_base::shrink::shrink_map;
 use waxwing_base::types::{SessionId, Time};
 
-use super::{Owner, RequestStamp};
+use super::ids::PresenceId;
+use super::{Claim, Owner, RequestStamp};
 
 /// Number of untracked presences that are remembered for a session.
 const UNTRACKED_MAX: usize = 1_024;
@@ -48,6 +49,8 @@ pub(super) struct Session {
     pub(super) expires: Option<Time>,
     /// The attachment adopts nothing that was requested before this epoch.
     pub(super) adopts_from: u64,
+    /// The claims that the session makes when other sessions end these presences. See `standby`.
+    pub(super) standby: BTreeMap<PresenceId, Claim>,
     /// Hashes of untracked presences, and the stamp of each request. Later requests remain valid.
     untracked: VecDeque<(u64, RequestStamp)>,
 }
@@ -74,6 +77,7 @@ impl Session {
         (self.epoch, self.linger, self.state, self.expires, self.holds, self.adopts_from)
             .hash(hash);
         self.untracked.hash(hash);
+        self.standby.values().for_each(|claim| (claim.key(), claim.id(), claim.meta()).hash(hash));
     }
 
     fn remember_untracked(&mut self, presence: u64, at: RequestStamp) {
@@ -190,6 +194,7 @@ impl Sessions {
             holds: 0,
             expires: None,
             adopts_from: 0,
+            standby: BTreeMap::new(),
             untracked: VecDeque::new(),
         });
         if owner.epoch < session.epoch {
@@ -219,6 +224,7 @@ impl Sessions {
             holds: 0,
             expires: None,
             adopts_from: 0,
+            standby: BTreeMap::new(),
             untracked: VecDeque::new(),
         });
         let later = match held.state {

@@ -16,6 +16,7 @@ mod local;
 mod merge;
 mod ownership;
 mod replica_status;
+mod standby;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -71,6 +72,8 @@ pub struct Tracker {
     applying: BTreeMap<ReplicaId, ApplyingFullState>,
     /// Details of this node's claims, by slot.
     local: HashMap<SlotId, LocalDetails, RandomState>,
+    /// The sessions that wait for each presence, the latest last. Some may have stopped waiting.
+    awaited: BTreeMap<PresenceId, Vec<SessionId>>,
     /// Presences that the running call has touched, and their previous visible state.
     touched: Vec<(PresenceId, Option<VisiblePresence>)>,
     /// For each peer, the part of its version vector that this node lacked at the last comparison.
@@ -113,6 +116,7 @@ impl Tracker {
             part_margin: std::time::Duration::ZERO,
             applying: BTreeMap::new(),
             local: HashMap::default(),
+            awaited: BTreeMap::new(),
             touched: Vec::new(),
             lags: BTreeMap::new(),
             displaced: BTreeSet::new(),
@@ -193,6 +197,9 @@ impl Tracker {
         diff.0.reserve(touched.len());
         for (presence, before) in touched.drain(..) {
             self.resolve_ownership(presence, now);
+            if !self.awaited.is_empty() {
+                self.promote_standby(presence, now);
+            }
             self.set.presences[presence].touched = false;
             let after = self.view(presence);
             self.announce(presence, before, after, diff);
@@ -523,6 +530,12 @@ impl Tracker {
         let count = |it: &TopicPresences| Count { presences: it.shown, keys: it.keys };
         let shown = self.set.topic_entries.block(slice)?.filter(|it| it.shown > 0);
         Some(shown.map(move |it| (&it.topic, count(it))))
+    }
+
+    /// The keys of the presences that the session has on this node. A key can occur several times.
+    pub fn keys_of(&self, session: SessionId) -> impl Iterator<Item = &str> {
+        let own = self.set.owned_by(session).filter(|(_, slot)| slot.replica == self.me);
+        own.map(|(_, slot)| slot.claim.key())
     }
 
     /// Increases with every visible change.

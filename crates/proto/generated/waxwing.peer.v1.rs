@@ -1684,6 +1684,9 @@ pub struct NamesWanted {
     /// empty: all topics
     #[prost(bytes = "bytes", tag = "3")]
     pub glob: ::prost::bytes::Bytes,
+    /// `next` of the previous answer; empty: the first names
+    #[prost(bytes = "bytes", tag = "4")]
+    pub cursor: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Names {
@@ -1692,10 +1695,14 @@ pub struct Names {
     /// in no particular order, about 256 KiB at most
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub names: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// Requests the following names. Empty: there are none. Absent: the sender has no further answer,
+    /// even if it has more names.
+    #[prost(bytes = "bytes", optional, tag = "3")]
+    pub next: ::core::option::Option<::prost::bytes::Bytes>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryCall {
-    #[prost(oneof = "history_call::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "history_call::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<history_call::Kind>,
 }
 /// Nested message and enum types in `HistoryCall`.
@@ -1720,11 +1727,13 @@ pub mod history_call {
         Restored(super::LogRestored),
         #[prost(message, tag = "9")]
         Keys(super::KeysWanted),
+        #[prost(message, tag = "10")]
+        TopicKeys(super::TopicKeysWanted),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HistoryReply {
-    #[prost(oneof = "history_reply::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "history_reply::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub kind: ::core::option::Option<history_reply::Kind>,
 }
 /// Nested message and enum types in `HistoryReply`.
@@ -1757,6 +1766,9 @@ pub mod history_reply {
         /// to `keys`
         #[prost(message, tag = "9")]
         Keys(super::KeysFound),
+        /// to `topic_keys`
+        #[prost(message, tag = "10")]
+        TopicKeys(super::TopicKeys),
     }
 }
 /// Continues the receiver's copy of a start's log.
@@ -2024,6 +2036,38 @@ pub struct LogPart {
     /// a limit has evicted the latest value
     #[prost(bool, tag = "13")]
     pub is_value_lost: bool,
+    /// `keys` lacks those of the messages up to this number
+    #[prost(uint64, tag = "14")]
+    pub unlisted_upto: u64,
+}
+/// Requests the keys that a log has of a topic, also those of evicted messages.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicKeysWanted {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub start: ::prost::alloc::string::String,
+    /// only of messages after this number
+    #[prost(uint64, tag = "4")]
+    pub after: u64,
+    /// and from this time on
+    #[prost(uint64, tag = "5")]
+    pub from_ms: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TopicKeys {
+    #[prost(string, tag = "1")]
+    pub start: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "2")]
+    pub keys: ::prost::alloc::vec::Vec<KeyUse>,
+    /// the answer covers the log up to this number
+    #[prost(uint64, tag = "3")]
+    pub upto: u64,
+    /// later keys need another request
+    #[prost(bool, tag = "4")]
+    pub more: bool,
 }
 /// A batch with a key.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

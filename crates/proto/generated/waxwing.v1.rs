@@ -115,7 +115,7 @@ pub struct Hello {
     /// the session, the node creates it with this token, and `resumed` is false.
     #[prost(bytes = "bytes", tag = "1")]
     pub resume_token: ::prost::bytes::Bytes,
-    /// name and version for operators, like "waxwing-rust/0.1.0"
+    /// the library and its version, like "waxwing-rust/0.8.0"
     #[prost(string, tag = "2")]
     pub client: ::prost::alloc::string::String,
     /// How long the session outlives its last attachment. Absent: the node's default.
@@ -127,6 +127,13 @@ pub struct Hello {
     /// the older attachment continues to receive until its bye, or for 10 s
     #[prost(bool, tag = "5")]
     pub overlap: bool,
+    /// Names the application server for operators, like "billing@web-3". All streams of a client have
+    /// the same name. The node keeps 128 characters.
+    #[prost(string, tag = "6")]
+    pub name: ::prost::alloc::string::String,
+    /// The client follows a `GoAway` without a loss, even if its node does not drain. `waxwing  rebalance` moves only such streams.
+    #[prost(bool, tag = "7")]
+    pub can_move: bool,
 }
 /// Ends the attachment. Also ends the session, unless `keep_session` is set.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -246,6 +253,10 @@ pub struct TopicResult {
     /// "invalid_position".
     #[prost(string, tag = "7")]
     pub reason: ::prost::alloc::string::String,
+    /// The topic has `latest`. Only a new subscription receives the value. Read it again from history
+    /// with the `since` "latest".
+    #[prost(bool, tag = "8")]
+    pub latest: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SubscribeRequest {
@@ -469,6 +480,10 @@ pub struct TrackRequest {
     /// the client numbers the changes of each presence from 1; 0: the node does
     #[prost(uint64, tag = "5")]
     pub revision: u64,
+    /// Only for `track`: the client repeats an earlier track after a reconnect. If another session has
+    /// the presence, that session keeps it, and this one receives it when the other one ends it.
+    #[prost(bool, tag = "6")]
+    pub restores: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UntrackRequest {
@@ -559,7 +574,8 @@ pub struct CountResponse {
     #[prost(uint64, tag = "2")]
     pub keys: u64,
 }
-/// Requests the client to move: it should resume on one of `endpoints` within `grace`.
+/// Requests the client to move: it should resume on one of `endpoints` within `grace`. With the
+/// reason "rebalance", the node continues to serve a client that does not move.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GoAway {
     #[prost(string, tag = "1")]
@@ -2037,6 +2053,21 @@ pub struct DrainEvent {
     #[prost(bool, tag = "3")]
     pub done: bool,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RebalanceRequest {
+    /// sends only the plan
+    #[prost(bool, tag = "1")]
+    pub dry_run: bool,
+    /// sessions that leave each node in a second; 0: 20; at most 1,000
+    #[prost(uint32, tag = "2")]
+    pub rate: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RebalanceResponse {
+    /// the document that `waxwing rebalance -o json` prints
+    #[prost(string, tag = "1")]
+    pub json: ::prost::alloc::string::String,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaveRequest {
     /// The node that receives the request, or empty. If it names a member that is down or lost, the
@@ -2109,6 +2140,15 @@ pub struct SessionInfo {
     /// the first 1,000, only in DescribeSession
     #[prost(string, repeated, tag = "16")]
     pub patterns: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// of the application server; empty for other clients
+    #[prost(string, tag = "17")]
+    pub name: ::prost::alloc::string::String,
+    /// the group that the session is a member of
+    #[prost(string, tag = "18")]
+    pub group: ::prost::alloc::string::String,
+    /// different keys of its presences
+    #[prost(uint64, tag = "19")]
+    pub users: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DescribeSessionRequest {
@@ -2163,6 +2203,9 @@ pub struct TopicInfo {
     /// only in DescribeTopic
     #[prost(message, repeated, tag = "6")]
     pub groups: ::prost::alloc::vec::Vec<TopicGroup>,
+    /// the number of matching patterns that `patterns` has no room for
+    #[prost(uint64, tag = "7")]
+    pub more_patterns: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TopicGroup {
@@ -2419,6 +2462,32 @@ pub mod admin_client {
             let path = http::uri::PathAndQuery::from_static("/waxwing.v1.Admin/Drain");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("waxwing.v1.Admin", "Drain"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Moves gRPC sessions from nodes with too many to the other nodes. Sends the plan, then the
+        /// progress, and last the result. No further session moves if the caller disconnects.
+        pub async fn rebalance(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RebalanceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::RebalanceResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/waxwing.v1.Admin/Rebalance",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("waxwing.v1.Admin", "Rebalance"));
             self.inner.server_streaming(req, path, codec).await
         }
         pub async fn leave(
@@ -2681,6 +2750,18 @@ pub mod admin_server {
             &self,
             request: tonic::Request<super::DrainRequest>,
         ) -> std::result::Result<tonic::Response<Self::DrainStream>, tonic::Status>;
+        /// Server streaming response type for the Rebalance method.
+        type RebalanceStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::RebalanceResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Moves gRPC sessions from nodes with too many to the other nodes. Sends the plan, then the
+        /// progress, and last the result. No further session moves if the caller disconnects.
+        async fn rebalance(
+            &self,
+            request: tonic::Request<super::RebalanceRequest>,
+        ) -> std::result::Result<tonic::Response<Self::RebalanceStream>, tonic::Status>;
         async fn leave(
             &self,
             request: tonic::Request<super::LeaveRequest>,
@@ -2982,6 +3063,52 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DrainSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/waxwing.v1.Admin/Rebalance" => {
+                    #[allow(non_camel_case_types)]
+                    struct RebalanceSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::ServerStreamingService<super::RebalanceRequest>
+                    for RebalanceSvc<T> {
+                        type Response = super::RebalanceResponse;
+                        type ResponseStream = T::RebalanceStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RebalanceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::rebalance(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RebalanceSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

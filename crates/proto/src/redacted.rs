@@ -6,13 +6,15 @@ use super::v1;
 
 impl fmt::Debug for v1::Hello {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { resume_token, client, linger, epoch, overlap } = self;
+        let Self { resume_token, client, linger, epoch, overlap, name, can_move } = self;
         f.debug_struct("Hello")
             .field("resumes", &!resume_token.is_empty())
             .field("client", client)
             .field("linger", linger)
             .field("epoch", epoch)
             .field("overlap", overlap)
+            .field("name", name)
+            .field("can_move", can_move)
             .finish()
     }
 }

@@ -37,7 +37,7 @@ mod unkept;
 
 pub use kept::KeptPublish;
 pub use marks::Periods;
-pub use queries::RegistryCounts;
+pub use queries::{NamesPage, RegistryCounts};
 
 /// Number of stripes, for `Registry::push_marks`.
 pub const STRIPES: usize = 1024;

@@ -18,8 +18,8 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 pub use custom::FormId;
-pub use forms::{Visit, payload_text, put_event};
-pub(super) use forms::{WebForms, event_of, sender_of_grpc, visit_grpc};
+pub use forms::{Visit, event_of, payload_text, put_event};
+pub(super) use forms::{WebForms, sender_of_grpc, visit_grpc};
 pub use payload::{AS_BYTES, AS_MEMBERS, DATABASE_MEMBER, PAYLOAD_HEADER, header_for_bytes};
 
 /// What the topics of Supabase clients begin with.

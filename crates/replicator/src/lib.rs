@@ -37,6 +37,8 @@ mod update;
 mod watch;
 
 use std::collections::HashMap;
+use std::collections::HashSet;
+use std::hash::BuildHasher as _;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -298,6 +300,14 @@ impl ReplicatorHandle {
         })
     }
 
+    /// Like `track_all`, for a session that returns. It takes no presence from another session.
+    pub fn restore_all(&self, owner: &Owner, tracks: &[Track]) -> Vec<Result<Tracked, TrackError>> {
+        let unix_ms = self.0.clock.unix_ms();
+        self.0.each(tracks, |tracker, track, diff, now| {
+            tracker.restore(owner, track, now, unix_ms, diff)
+        })
+    }
+
     /// Like `track_all`, for presences that this session already tracks.
     pub fn update_all(&self, owner: &Owner, tracks: &[Track]) -> Vec<Result<Tracked, TrackError>> {
         self.0.each(tracks, |tracker, track, diff, now| tracker.update(owner, track, now, diff))
@@ -370,6 +380,20 @@ impl ReplicatorHandle {
         let shards = (0..SHARDS).filter(|shard| known & (1 << shard) != 0);
         shards.map(|shard| self.0.shards.lock(shard).tracker.tracked_by(session)).sum()
     }
+
+    /// Number of different keys in the presences that the session holds on this node.
+    pub fn users_of(&self, session: SessionId) -> u64 {
+        let known = self.0.shards.of_sessions.of(session);
+        let mut keys = HashSet::new();
+        let hasher = keys.hasher().clone();
+        blocking_if_large(self.tracked_by(session), || {
+            for shard in (0..SHARDS).filter(|shard| known & (1 << shard) != 0) {
+                let tracker = &self.0.shards.lock(shard).tracker;
+                keys.extend(tracker.keys_of(session).map(|key| hasher.hash_one(key)));
+            }
+        });
+        keys.len() as u64
+    }
 }
 
 /// Lists, counts and watches.
@@ -413,6 +437,29 @@ impl ReplicatorHandle {
             }
         });
         all
+    }
+
+    /// A presence with this key in one of the selected topics, and its session. Visits the topics
+    /// as `topics` does.
+    pub fn find_key(
+        &self,
+        key: &str,
+        is_selected: impl Fn(&Topic) -> bool,
+    ) -> Option<(Topic, SessionId)> {
+        blocking_if_large(self.0.shards.report().presences, || {
+            for shard in 0..SHARDS {
+                for slice in 0.. {
+                    let tracker = &self.0.shards.lock(shard).tracker;
+                    let Some(topics) = tracker.topic_slice(slice) else { break };
+                    for (topic, _) in topics.filter(|(topic, _)| is_selected(topic)) {
+                        if let Some(found) = tracker.page(topic, Some(key), None, 1).pop() {
+                            return Some((topic.clone(), found.session()));
+                        }
+                    }
+                }
+            }
+            None
+        })
     }
 
     /// Number of visible presences in the namespace, on all nodes.

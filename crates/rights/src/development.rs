@@ -30,8 +30,8 @@ pub const DEMO_NAMESPACE: &str = "waxwing-demo";
 pub const SECRET_FILE: &str = "development.secret";
 
 const DEMO_RULES: &str = r#"rule = [
-  { pattern = "room", client_events = ["chat", "cursor"], history = "100 1h", history_events = ["chat"] },
-  { pattern = "count:*", history = "1500 5m" },
+  { pattern = "room", client_events = ["chat", "cursor"], history = "2000 1h", history_events = ["chat"] },
+  { pattern = "count:*", client_events = ["number"], history = "1500 5m" },
 ]"#;
 
 fn issuer_entry(name: &str, namespaces: &str) -> String {

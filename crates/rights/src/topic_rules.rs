@@ -7,6 +7,7 @@
 //! Invariant: without a matching rule, rights alone decide who joins, and clients may send no
 //! events.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -387,6 +388,15 @@ impl TopicRules {
         let mut of_handlers = self.rules.iter().filter(|rule| rule.handler.is_some());
         let rule = of_handlers.find(|rule| matches(rule.raw.pattern.as_bytes(), topic));
         rule?.handler.as_ref()
+    }
+
+    /// The events that the topic's rules name. They treat all other events alike.
+    pub fn named_events<'a>(&'a self, topic: &'a [u8]) -> BTreeSet<&'a str> {
+        let lists = self.of(topic).flat_map(|raw| {
+            let of_handler = raw.handler.as_ref().and_then(|handler| handler.events.as_ref());
+            [raw.client_events.as_ref(), raw.history_events.as_ref(), of_handler]
+        });
+        lists.flatten().flatten().map(String::as_str).filter(|name| *name != "*").collect()
     }
 
     /// Who receives this event of a client. A handler without a list of events receives those that

@@ -42,7 +42,7 @@ pub(super) enum Control {
     Sync { ticket: u64, stamp: Option<Stamp> },
     StampSeen { ticket: u64 },
     NamesWanted(NamesWanted),
-    Names { ticket: u64, names: Vec<Bytes> },
+    Names { ticket: u64, names: Vec<Bytes>, next: Option<Bytes> },
 }
 
 /// Requests the topics of a namespace that have subscribers on the receiving node.
@@ -52,6 +52,8 @@ pub(super) struct NamesWanted {
     pub(super) namespace: Namespace,
     /// Empty for all topics.
     pub(super) glob: Bytes,
+    /// `next` of the previous answer.
+    pub(super) cursor: Bytes,
 }
 
 /// An item of a link's content.
@@ -171,15 +173,16 @@ pub(super) fn control(control: &Control) -> Bytes {
             Kind::Sync(pb::Sync { ticket, stamp: stamp.unwrap_or_default().0 })
         }
         &Control::StampSeen { ticket } => Kind::StampSeen(pb::StampSeen { ticket }),
-        Control::NamesWanted(NamesWanted { ticket, namespace, glob }) => {
+        Control::NamesWanted(NamesWanted { ticket, namespace, glob, cursor }) => {
             Kind::NamesWanted(pb::NamesWanted {
                 ticket: *ticket,
                 namespace: namespace.as_str().to_owned(),
                 glob: glob.clone(),
+                cursor: cursor.clone(),
             })
         }
-        Control::Names { ticket, names } => {
-            Kind::Names(pb::Names { ticket: *ticket, names: names.clone() })
+        Control::Names { ticket, names, next } => {
+            Kind::Names(pb::Names { ticket: *ticket, names: names.clone(), next: next.clone() })
         }
     };
     pb::Control { kind: Some(kind) }.encode_to_vec().into()
@@ -251,15 +254,15 @@ pub(super) fn parse_control(bytes: Bytes) -> Result<Control, CodecError> {
             Control::Sync { ticket, stamp: Stamp(stamp).non_zero() }
         }
         Kind::StampSeen(pb::StampSeen { ticket }) => Control::StampSeen { ticket },
-        Kind::NamesWanted(pb::NamesWanted { ticket, namespace, glob }) => {
+        Kind::NamesWanted(pb::NamesWanted { ticket, namespace, glob, cursor }) => {
             if glob.len() > TOPIC_LEN_CEILING {
                 return Err(CodecError::Bad("pattern"));
             }
             let namespace =
                 Namespace::parse_internal(&namespace).map_err(|_| CodecError::Bad("namespace"))?;
-            Control::NamesWanted(NamesWanted { ticket, namespace, glob })
+            Control::NamesWanted(NamesWanted { ticket, namespace, glob, cursor })
         }
-        Kind::Names(pb::Names { ticket, names }) => Control::Names { ticket, names },
+        Kind::Names(pb::Names { ticket, names, next }) => Control::Names { ticket, names, next },
     })
 }
 

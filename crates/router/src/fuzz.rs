@@ -70,8 +70,12 @@ pub fn sample_frames() -> Vec<(&'static str, Vec<u8>)> {
         },
     ];
     let moved = SessionMoved { session: SessionId([7; 16]), epoch: 3, overlap: true, ended: false };
-    let wanted =
-        NamesWanted { ticket: 4, namespace: Namespace::default(), glob: Bytes::from_static(b"a*") };
+    let wanted = NamesWanted {
+        ticket: 4,
+        namespace: Namespace::default(),
+        glob: Bytes::from_static(b"a*"),
+        cursor: Bytes::new(),
+    };
     let all = [
         (
             "snapshot",
@@ -95,7 +99,7 @@ pub fn sample_frames() -> Vec<(&'static str, Vec<u8>)> {
         ("sync-stamp", Control::Sync { ticket: 3, stamp: Some(Stamp(11)) }),
         ("stamp-seen", Control::StampSeen { ticket: 3 }),
         ("names-wanted", Control::NamesWanted(wanted)),
-        ("names", Control::Names { ticket: 4, names: vec![Bytes::from_static(b"ab")] }),
+        ("names", Control::Names { ticket: 4, names: vec![Bytes::from_static(b"ab")], next: None }),
     ];
     all.into_iter().map(|(name, one)| (name, codec::control(&one).to_vec())).collect()
 }

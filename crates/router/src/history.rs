@@ -113,6 +113,6 @@ impl RouterHandle {
     /// that the publisher's token names.
     pub fn kept(&self, topic: &Topic, user: Option<&str>) -> Option<KeptPublish> {
         let keep = self.0.registry.history().keep(topic)?;
-        Some(KeptPublish { keep, user: user.map(Into::into) })
+        Some(KeptPublish { keep, user: user.map(Into::into), keeps_order: false })
     }
 }

@@ -60,7 +60,7 @@ use self::pending_requests::{PeerRequests, SyncRequest};
 
 pub use self::busy_topics::BusyTopic;
 pub use self::groups::{GroupReport, GroupTotals, Inbox, REPLY_TO, ReplyAddress, Served, TIMEOUT};
-pub use self::names::NAMES_BYTES_MAX;
+pub use self::names::SilentMember;
 pub use self::page_sessions::{AnnouncedSession, PageLookup, PageProbe, PageState};
 pub use self::publish::{
     Confirm, DeliveryScope, EnqueuedPublish, MemberTrace, Publish, PublishError, Published,

@@ -139,8 +139,8 @@ impl LinkHandler for Router {
             (Direction::In, Control::StampSeen { ticket }) => {
                 self.requests.syncs.answer(ticket, &link.peer, None, self.clock.now());
             }
-            (Direction::Out, Control::Names { ticket, names }) => {
-                self.requests.names.answer(ticket, &link.peer, names, self.clock.now());
+            (Direction::Out, Control::Names { ticket, names, next }) => {
+                self.requests.names.answer(ticket, &link.peer, (names, next), self.clock.now());
             }
             (Direction::In, Control::NamesWanted(wanted)) => {
                 self.send_names(&peer, wanted);

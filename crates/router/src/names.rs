@@ -3,16 +3,21 @@
 //!
 //! The cost depends only on the size of the requested namespace. The search yields to other tasks,
 //! and holds no lock for long.
+//!
+//! Invariant: a list of names has those of all live members, or it fails.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use waxwing_base::slices::SLICE;
 use waxwing_base::types::{Namespace, NodeName, Topic};
 use waxwing_link::Direction;
+use waxwing_pubsub::registry::NamesPage;
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::supervise::Task;
@@ -21,17 +26,26 @@ use super::codec::{Control, NamesWanted};
 use super::peer::PeerState;
 use super::{Router, RouterHandle};
 
-/// Time limit for the answers of other members.
-const NAMES_WAIT: Duration = Duration::from_millis(500);
-/// Time limit for the local search. A member sends the names that it has found by then.
-const LOOK_WAIT: Duration = Duration::from_millis(300);
-/// Approximate limit for the names that one member sends, in bytes.
-pub const NAMES_BYTES_MAX: usize = 256 << 10;
-/// Limit for concurrent requests of one peer. Further requests get no answer, so they take as long
-/// as those to a slow member.
+/// Time limit for a page of another member. A killed member is down before it ends.
+const PAGE_WAIT: Duration = Duration::from_secs(3);
+/// A request is repeated after this time, because a busy member drops it.
+const ANSWER_WAIT: Duration = Duration::from_secs(1);
+/// The pause while a member has no link.
+const LINK_PAUSE: Duration = Duration::from_millis(50);
+/// Approximate limit for the names in a page, in bytes.
+const PAGE_BYTES: usize = 256 << 10;
+/// Limit for concurrent requests of one peer. Further requests get no answer.
 const NAME_QUERIES_MAX: usize = 32;
 /// Patterns that are read under one lock.
 const GLOBS_AT_ONCE: usize = 1_000;
+
+/// A live member has not sent all its names, so the list would be incomplete.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("node {0} has not listed all its channels; try again, and see: waxwing status")]
+pub struct SilentMember(NodeName);
+
+/// The names that a list has so far.
+type Found = Mutex<BTreeSet<Bytes>>;
 
 /// Limits the concurrent requests of each peer separately, so that no peer blocks the others.
 #[derive(Debug, Default)]
@@ -60,19 +74,68 @@ impl Router {
         let (router, peer) = (self.me(), peer.clone());
         self.supervisor.spawn_unlisted(Task::TopicNames, async move {
             let _permit = permit;
-            let names = router.local_names(&wanted.namespace, &wanted.glob).await;
-            let names = names.into_iter().map(|name| Bytes::from(name.into_vec())).collect();
-            peer.answer(Direction::In, &Control::Names { ticket: wanted.ticket, names });
+            let NamesPage { names, next } = router.local_names(&wanted).await;
+            let answer = Control::Names { ticket: wanted.ticket, names, next: Some(next) };
+            peer.answer(Direction::In, &answer);
         });
     }
 
-    async fn local_names(&self, namespace: &Namespace, glob: &[u8]) -> Vec<Box<[u8]>> {
-        let glob = (!glob.is_empty()).then_some(glob);
-        let mut names = Vec::new();
-        let search = self.registry.names(namespace, glob, NAMES_BYTES_MAX, &mut names);
-        // After a timeout, `names` has what was found so far.
-        let _ = tokio::time::timeout(LOOK_WAIT, search).await;
-        names
+    async fn local_names(&self, wanted: &NamesWanted) -> NamesPage {
+        let glob = Some(&*wanted.glob).filter(|glob| !glob.is_empty());
+        self.registry.names(&wanted.namespace, glob, &wanted.cursor, PAGE_BYTES).await
+    }
+
+    /// Adds all names of a member, which can be this node.
+    async fn list_names(
+        &self,
+        member: NodeName,
+        mut wanted: NamesWanted,
+        found: &Found,
+    ) -> Result<(), SilentMember> {
+        loop {
+            let page = if member == self.config.name {
+                self.local_names(&wanted).await
+            } else {
+                let page = self.names_of_peer(&member, &mut wanted);
+                let page = tokio::time::timeout(PAGE_WAIT + self.membership.margin(), page).await;
+                page.ok().flatten().ok_or_else(|| SilentMember(member.clone()))?
+            };
+            for names in page.names.chunks(SLICE) {
+                found.lock().extend(names.iter().cloned());
+                tokio::task::yield_now().await;
+            }
+            if page.next.is_empty() {
+                return Ok(());
+            }
+            wanted.cursor = page.next;
+        }
+    }
+
+    /// Requests a page until the peer answers. A peer that is down has no names. `None` if the peer
+    /// has cut its list.
+    async fn names_of_peer(&self, name: &NodeName, wanted: &mut NamesWanted) -> Option<NamesPage> {
+        while self.membership.members().get(name).is_some_and(|it| it.state.is_live()) {
+            let request = self.requests.names.issue();
+            request.expect(name);
+            wanted.ticket = request.number;
+            let message = Control::NamesWanted(wanted.clone());
+            let is_sent = self.peers.find(name).is_some_and(|peer| {
+                peer.state.lock().out.as_ref().is_some_and(|up| up.source.send(&message))
+            });
+            if !is_sent {
+                tokio::time::sleep(LINK_PAUSE).await;
+                continue;
+            }
+            let wait = ANSWER_WAIT + self.membership.margin();
+            let mut answers = request.answers(std::slice::from_ref(name), wait).await;
+            if let Some((_, Some(((names, next), _)))) = answers.pop() {
+                // A node of 0.7.0 sends one page, which ends before the limit.
+                let bytes: usize = names.iter().map(Bytes::len).sum();
+                let is_last = bytes + self.limits.get().topic <= PAGE_BYTES;
+                return Some(NamesPage { names, next: next.or(is_last.then(Bytes::new))? });
+            }
+        }
+        Some(NamesPage::default())
     }
 }
 
@@ -101,31 +164,21 @@ impl RouterHandle {
         globs.len() as u64
     }
 
-    /// Topics of the namespace that have subscribers anywhere and match the glob, sorted by name.
-    /// An empty glob matches all topics. Waits up to 500 ms for the other members.
-    pub async fn names(&self, namespace: &Namespace, glob: Bytes) -> BTreeSet<Box<[u8]>> {
-        let request = self.0.requests.names.issue();
-        let wanted = NamesWanted { ticket: request.number, namespace: namespace.clone(), glob };
-        let mut recipients = Vec::new();
-        let message = Control::NamesWanted(wanted.clone());
-        for peer in self.0.peers.all().iter() {
-            if let Some(up) = &peer.state.lock().out
-                && up.source.send(&message)
-                && !peer.is_slow()
-            {
-                recipients.push(peer.name.clone());
-            }
-        }
-        let own = self.0.local_names(namespace, &wanted.glob);
-        let wait = NAMES_WAIT + self.0.membership.margin();
-        let (own, answers) = tokio::join!(own, request.answers(&recipients, wait));
-        let mut names: BTreeSet<Box<[u8]>> = own.into_iter().collect();
-        for (_, answer) in answers {
-            if let Some((theirs, _)) = answer {
-                names.extend(theirs.iter().map(|name| Box::from(&name[..])));
-            }
-        }
-        names
+    /// All topics of the namespace that have subscribers on a live member and match the glob. An
+    /// empty glob matches all topics.
+    pub async fn names(
+        &self,
+        namespace: &Namespace,
+        glob: Bytes,
+    ) -> Result<BTreeSet<Bytes>, SilentMember> {
+        let (router, namespace, found) = (&self.0, namespace.clone(), Found::default());
+        let wanted = NamesWanted { ticket: 0, namespace, glob, cursor: Bytes::new() };
+        let peers =
+            Vec::from_iter(router.membership.members().live_peers().map(|it| it.name.clone()));
+        let members = peers.into_iter().chain([router.config.name.clone()]);
+        try_join_all(members.map(|member| router.list_names(member, wanted.clone(), &found)))
+            .await?;
+        Ok(found.into_inner())
     }
 }
 

@@ -19,7 +19,8 @@ use super::sessions::SessionAnswer;
 pub(super) struct PeerRequests {
     pub(super) deliveries: Arc<PendingRequests<u64>>,
     pub(super) session_lookups: Arc<PendingRequests<SessionAnswer>>,
-    pub(super) names: Arc<PendingRequests<Vec<Bytes>>>,
+    /// The names of a page, and the cursor of the next one.
+    pub(super) names: Arc<PendingRequests<(Vec<Bytes>, Option<Bytes>)>>,
     /// The answer of a marker has the last interest barrier ahead of it.
     pub(super) syncs: Arc<PendingRequests<Option<u64>>>,
     /// No caller waits for these, because a summary arrives ahead of its marker.

@@ -182,6 +182,16 @@ impl EnqueuedPublish {
             Some(pending) => pending.wait(&router, published).await,
         }
     }
+
+    /// Like `confirmed`, but waits for the copy of kept messages for as long as another node can
+    /// make one.
+    pub async fn copied(self) {
+        let (router, kept) = (self.router.clone(), self.pending.as_ref().and_then(|it| it.kept));
+        self.confirmed().await;
+        if let Some(last) = kept {
+            router.registry.history().acks.acknowledged(last).await;
+        }
+    }
 }
 
 impl PendingConfirmation {

@@ -17,6 +17,7 @@ use waxwing_history::ExpectedKeys;
 use waxwing_pubsub::Mailbox;
 use waxwing_pubsub::history::Start;
 use waxwing_pubsub::once::{Durability, OnceKey, SeenKey};
+use waxwing_pubsub::registry::KeptPublish;
 
 use super::{DeliveryScope, Publish, Router, RouterHandle};
 
@@ -103,11 +104,11 @@ impl Router {
         SeenKey { used, durability, .. }: &SeenKey,
         publish: &Publish,
     ) -> bool {
-        used.start == self.origin.start()
-            || publish
-                .history
-                .as_ref()
-                .is_some_and(|it| durability.covers(used.first, it.keep.store))
+        let is_safe = |kept: &KeptPublish| {
+            durability.covers(used.first, kept.keep.store)
+                && (!kept.keeps_order || *durability == Durability::DELETED)
+        };
+        used.start == self.origin.start() || publish.history.as_ref().is_some_and(is_safe)
     }
 
     /// All nodes receive a latest value that has a key, so that the key outlasts the start that has

@@ -30,6 +30,7 @@ pub mod names {
     pub const GAPS: &str = "waxwing_gaps_total";
     pub const MAILBOX_BYTES: &str = "waxwing_mailbox_bytes";
     pub const SLOW_SESSIONS: &str = "waxwing_slow_sessions";
+    pub const REQUESTS: &str = "waxwing_requests_total";
     pub const GROUP_MEMBERS: &str = "waxwing_group_members";
     pub const GROUP_WAITING: &str = "waxwing_group_waiting_messages";
     pub const GROUP_OLDEST: &str = "waxwing_group_oldest_waiting_seconds";
@@ -206,6 +207,12 @@ pub const TABLE: &[Metric] = {
         row(n::GAPS, Counter, &["reason"], "Gaps reported to subscribers."),
         row(n::MAILBOX_BYTES, Gauge, &[], "Bytes queued for all subscribers."),
         row(n::SLOW_SESSIONS, Gauge, &[], "Sessions whose queue is over half full."),
+        row(
+            n::REQUESTS,
+            Counter,
+            &["result"],
+            "Requests of this node's clients to services. The result is sent or no_responders.",
+        ),
         row(n::GROUP_MEMBERS, Gauge, &[], "Members of groups."),
         row(n::GROUP_WAITING, Gauge, &[], "Messages that wait for a member of their group."),
         row(

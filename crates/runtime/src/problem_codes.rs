@@ -245,6 +245,9 @@ problem_codes! {
     PAUSES = Warning "pauses",
         "The node's tasks have waited half a second or longer, at least five times in the last minute. This delays all its clients.",
         "Check the CPU limit, the swap and the other programs of the host. Add a node if the host has free CPU time and memory.";
+    LOAD_UNEVEN = Info "load_uneven",
+        "Some nodes have far more sessions of application servers than others, as after a restart.",
+        "Run `waxwing rebalance`.";
     SLOW_SESSIONS = Warning "slow_sessions",
         "Some clients read their messages too slowly.",
         "Run `waxwing sessions list --slow` for this node.";

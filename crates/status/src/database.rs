@@ -3,12 +3,15 @@
 //! Invariant: the figures are the last ones that the node has read. No report waits for the
 //! database.
 
+use std::collections::BTreeMap;
+
 use metrics::gauge;
 use serde::{Deserialize, Serialize};
 use waxwing_database::{DatabaseError, Dispatcher, QueueTotals, UnservedQueue};
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::problem_codes as codes;
 
+use super::StatusDeps;
 use super::inputs::StatusInputs;
 use super::problems::{DetectedProblem, problem};
 use super::words::{argument, first_words, lasting, quoted};
@@ -21,8 +24,10 @@ const TRANSACTION_LONG_S: f64 = 300.0;
 const FAILED_MANY: u64 = 10;
 /// A pull queue in which no job runs lacks a worker if a job has waited this long.
 const WORKER_LATE_S: f64 = 60.0;
-/// The maximum number of queues that are reported as problems.
+/// The maximum number of queues or topics that are reported with one kind of problem.
 const UNSERVED_MAX: usize = 20;
+/// The database stops counting at this number.
+pub const COUNT_MAX: u64 = 10_000;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -55,6 +60,19 @@ pub struct BacklogStatus {
     pub failed_jobs: u64,
     /// The longest wait of a ready job, in queues that are not paused. 0 without such a job.
     pub ready_oldest_s: f64,
+    /// Whether a count is 10,000 or more. The true number can then be higher.
+    pub is_cut: bool,
+}
+
+/// Where an operator sets the rules of a namespace.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum RuleSource {
+    AppFile,
+    AccessFile,
+    #[default]
+    Cluster,
+    /// The cluster, after the namespace is created.
+    Missing,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -64,6 +82,8 @@ pub(super) struct DatabaseInputs {
     pub is_dispatcher: bool,
     pub calls: u64,
     pub unserved: Vec<UnservedQueue>,
+    /// For the namespaces of `unserved`.
+    pub rule_sources: BTreeMap<String, RuleSource>,
     pub crowding: Option<(String, String)>,
     pub unlinked: Vec<String>,
     pub refuses_leases: bool,
@@ -187,9 +207,27 @@ pub(super) struct OpenTransaction {
     pub seconds: Option<f64>,
 }
 
+impl RuleSource {
+    fn of(namespace: &str, deps: &StatusDeps) -> Self {
+        let authenticator = deps.broker.authenticator();
+        if authenticator.is_of_app(namespace) {
+            Self::AppFile
+        } else if authenticator.policy().is_some_and(|it| it.overrides_namespace(namespace)) {
+            Self::AccessFile
+        } else if deps.control.read(|state| state.namespace(namespace).is_some()) {
+            Self::Cluster
+        } else {
+            Self::Missing
+        }
+    }
+}
+
 impl DatabaseInputs {
-    pub(super) fn of(dispatcher: &Dispatcher) -> Self {
-        let report = dispatcher.report();
+    pub(super) fn of(dispatcher: &Dispatcher, deps: &StatusDeps) -> Self {
+        let mut report = dispatcher.report();
+        report.unserved.truncate(UNSERVED_MAX);
+        let namespaces = report.unserved.iter().map(|queue| &queue.namespace);
+        let rule_sources = namespaces.map(|it| (it.clone(), RuleSource::of(it, deps))).collect();
         Self {
             address: dispatcher.address().to_string(),
             overview: report.overview.and_then(|json| serde_json::from_str(&json).ok()),
@@ -199,7 +237,8 @@ impl DatabaseInputs {
             crowding: report.crowding,
             unlinked: report.unlinked,
             refuses_leases: report.refuses_leases,
-            unserved: report.unserved.into_iter().take(UNSERVED_MAX).collect(),
+            unserved: report.unserved,
+            rule_sources,
         }
     }
 
@@ -237,6 +276,15 @@ pub(super) fn assemble(inputs: &StatusInputs) -> Option<DatabaseStatus> {
             running_jobs: overview.running,
             failed_jobs: overview.failed,
             ready_oldest_s: overview.oldest_seconds.unwrap_or(0.0).max(0.0),
+            is_cut: [
+                overview.outbox,
+                overview.scheduled,
+                overview.ready,
+                overview.running,
+                overview.failed,
+            ]
+            .iter()
+            .any(|count| *count >= COUNT_MAX),
         }),
     })
 }
@@ -268,11 +316,16 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     }
     all.extend(overlap(database));
     all.extend(database.crowding.as_ref().map(crowding));
-    all.extend(database.unserved.iter().map(|queue| unserved(queue, inputs.auth.ignores_rules)));
+    let unserved = |queue: &UnservedQueue| {
+        let source = database.rule_sources.get(&queue.namespace).copied().unwrap_or_default();
+        unserved(queue, (!inputs.auth.ignores_rules).then_some(source))
+    };
+    all.extend(database.unserved.iter().map(unserved));
     let Some(overview) = &database.overview else { return };
+    all.extend(unlisted(database, overview));
     // The dispatcher has newer knowledge of its own.
     if !database.is_dispatcher {
-        all.extend(overview.outages.iter().map(|queue| unserved(queue, false)));
+        all.extend(overview.outages.iter().map(unserved));
     }
     all.extend(overview.blocked_topics.iter().map(blocked));
     all.extend(overview.unknown_kinds.iter().map(unknown_kind));
@@ -308,6 +361,28 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         );
         all.push(problem(codes::TRANSACTION_LONG, "", message, hint));
     }
+}
+
+/// Says that a list of problems has reached its limit.
+fn unlisted(database: &DatabaseInputs, overview: &DatabaseOverview) -> Vec<DetectedProblem> {
+    let DatabaseOverview { outages, unknown_kinds, blocked_topics, .. } = overview;
+    let late = without_worker(overview).count();
+    let queues = database.unserved.len().max(outages.len()).max(unknown_kinds.len()).max(late);
+    let lists = [
+        (queues, codes::QUEUE_UNSERVED, "jobs may wait in more queues", "queue list"),
+        (
+            blocked_topics.len(),
+            codes::TOPIC_BLOCKED,
+            "more topics may be blocked",
+            "job list --status held",
+        ),
+    ];
+    let full = lists.into_iter().filter(|(len, ..)| *len >= UNSERVED_MAX);
+    full.map(|(_, code, what, command)| {
+        let message = format!("{what} than the {UNSERVED_MAX} in this list");
+        problem(code, "more", message, format!("run `waxwing {command}`")).only_for_admins()
+    })
+    .collect()
 }
 
 /// A worker serves a queue in many namespaces, so a job that runs in any of them shows a worker.
@@ -401,7 +476,8 @@ fn crowding((namespace, queue): &(String, String)) -> DetectedProblem {
     DetectedProblem { namespace: namespace.clone(), ..found }
 }
 
-fn unserved(unserved: &UnservedQueue, ignores_rules: bool) -> DetectedProblem {
+/// `source` is `None` if the node ignores rules.
+fn unserved(unserved: &UnservedQueue, source: Option<RuleSource>) -> DetectedProblem {
     let UnservedQueue { namespace, queue, reason } = unserved;
     let has_events = queue.starts_with("_state:");
     let what = if has_events { "events of topics with state" } else { "jobs" };
@@ -413,15 +489,25 @@ fn unserved(unserved: &UnservedQueue, ignores_rules: bool) -> DetectedProblem {
             argument(queue, "QUEUE"),
             argument(namespace, "NAMESPACE"),
         )
-    } else if ignores_rules {
-        "start the nodes with an application's file that has a handler; without keys, they ignore rules".to_owned()
     } else {
-        format!(
-            "check the handler, or set one: `waxwing namespace rule {} {} --handler URL --handler-secret-file FILE`",
-            argument(namespace, "NAMESPACE"),
-            argument(&format!("jobs:{queue}"), "jobs:QUEUE"),
-        )
+        handler_hint(namespace, queue, source)
     };
     let found = problem(codes::QUEUE_UNSERVED, &format!("{namespace} {queue}"), message, hint);
     DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+fn handler_hint(namespace: &str, queue: &str, source: Option<RuleSource>) -> String {
+    let (namespace, pattern) = (argument(namespace, "NAMESPACE"), format!("jobs:{queue}"));
+    let rule = format!(
+        "`waxwing namespace rule {namespace} {} --handler URL --handler-secret-file FILE`",
+        argument(&pattern, "jobs:QUEUE"),
+    );
+    let how = match source {
+        None => return "start the nodes with an application's file that has a handler; without keys, they ignore rules".to_owned(),
+        Some(RuleSource::AppFile) => "add `handler` to the app in the application's file".to_owned(),
+        Some(RuleSource::AccessFile) => format!("add a rule for {} to the access file", quoted(&pattern)),
+        Some(RuleSource::Cluster) => rule,
+        Some(RuleSource::Missing) => format!("`waxwing namespace create {namespace}`, then {rule}"),
+    };
+    format!("check the handler, or set one: {how}")
 }

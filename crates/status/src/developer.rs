@@ -4,17 +4,15 @@
 //! Invariant: only the token of `waxwing dev` gives a `Developer`. Other nodes have no token.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use waxwing_base::types::{Namespace, Topic};
 use waxwing_broker::{BrokerError, SessionFilter, View};
-use waxwing_pubsub::Batch;
 
 use super::overview::summary::INTERNAL;
 use super::peers::{Call, Reply};
-use super::{StatusHandle, TopicName};
+use super::{FollowedContent, StatusHandle, TopicName};
 
 /// The maximum number of sessions that a node visits, and of the rows in each list.
 const ROWS_MAX: usize = 1_000;
@@ -98,7 +96,9 @@ impl StatusHandle {
         }
         let present = deps.replicator.topics().into_iter();
         let present = present.map(|(topic, count)| (topic, count.keys as u64));
-        let kept = deps.router.history().kept_topics(ROWS_MAX).into_iter().map(|topic| (topic, 0));
+        let kept = deps.router.history().kept_topics(ROWS_MAX + 1);
+        here.is_partial |= kept.len() > ROWS_MAX;
+        let kept = kept.into_iter().map(|topic| (topic, 0));
         let is_shown = |topic: &Topic| !topic.namespace().as_str().starts_with(INTERNAL);
         for (topic, present) in present.chain(kept).filter(|(topic, _)| is_shown(topic)) {
             let namespace = topic.namespace().tenant().to_string();
@@ -120,16 +120,19 @@ impl Developer {
         merge(of_peers.chain([self.0.directory_here().await]))
     }
 
-    /// Follows the topic, and returns the latest batches since then, the oldest first.
+    /// Follows the topic, and returns the latest batches since then.
     pub fn follow(
         &self,
         namespace: &Namespace,
         topic: &str,
-    ) -> Result<Vec<Arc<Batch>>, BrokerError> {
+    ) -> Result<FollowedContent, BrokerError> {
         let deps = &self.0.shared.deps;
         let topic = deps.router.hasher().topic(namespace, topic, deps.limits.get().topic)?;
         self.0.follow_topic(topic.clone())?;
-        Ok(self.0.shared.followed.content(&topic))
+        let content = self.0.shared.followed.content(&topic);
+        let me = deps.membership.me();
+        let follower = format!("{}/{}/{}", me.name, me.incarnation.0, content.follower);
+        Ok(FollowedContent { follower, ..content })
     }
 }
 

@@ -72,6 +72,17 @@ pub(super) struct FollowedMessages {
     pub more: u64,
 }
 
+/// The messages of a followed topic, for a developer.
+#[derive(Debug, Clone, Default)]
+pub struct FollowedContent {
+    /// Changes when the recording begins again. Messages may then be missing.
+    pub follower: String,
+    /// The latest batches, the oldest first.
+    pub batches: Vec<Arc<Batch>>,
+    /// The number of this follower's messages that are not in `batches`.
+    pub more: u64,
+}
+
 impl StatusHandle {
     /// Records the messages of a topic for `FOLLOW` from now on. An empty namespace is that of the
     /// view, or `default`. The operator needs no right to subscribe, because operators get no
@@ -162,11 +173,13 @@ impl FollowedTopics {
         }
     }
 
-    /// The latest batches, the oldest first.
-    pub(super) fn content(&self, topic: &Topic) -> Vec<Arc<Batch>> {
+    pub(super) fn content(&self, topic: &Topic) -> FollowedContent {
         let records = self.0.lock();
-        let content = records.get(topic).and_then(|record| record.content.as_ref());
-        content.into_iter().flatten().cloned().collect()
+        let Some(record) = records.get(topic) else { return FollowedContent::default() };
+        let batches = Vec::from_iter(record.content.iter().flatten().cloned());
+        let kept: u64 = batches.iter().map(|batch| u64::from(batch.count())).sum();
+        let more = (record.more + record.messages.len() as u64).saturating_sub(kept);
+        FollowedContent { follower: record.follower.to_string(), batches, more }
     }
 
     /// The time until the follower ends. `None` if it has to end now.
@@ -354,7 +367,7 @@ mod tests {
         tokio::time::timeout(FOLLOW / 2, recording).await.expect("all messages are recorded");
         let FollowedMessages { messages, more, .. } = followed.read(&topic, clock.now());
         assert_eq!((messages.len(), more), (ROWS_MAX, 5));
-        assert_eq!(followed.content(&topic).len(), ROWS_MAX);
+        assert_eq!(followed.content(&topic).batches.len(), ROWS_MAX);
         let last = &messages[0];
         assert_eq!((&*last.event, last.bytes, last.receivers), ("typing", 2, Some(0)));
 

@@ -26,6 +26,12 @@ pub(super) fn set_tasks(count: usize) {
     gauge!(names::TASKS).set(count as f64);
 }
 
+pub(super) fn set_requests(counts: [(&'static str, u64); 2]) {
+    for (result, count) in counts {
+        counter!(names::REQUESTS, "result" => result).absolute(count);
+    }
+}
+
 pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::BUILD_INFO, "version" => inputs.node.version.clone()).set(1.0);
     gauge!(names::INSECURE).set(f64::from(u8::from(inputs.node.insecure())));

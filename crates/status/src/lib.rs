@@ -5,8 +5,8 @@
 //! such as what is a problem and whether the cluster has converged, depend only on these inputs.
 //!
 //! `overview` shows all nodes at once, and `why` finds out why a client gets no messages.
-//! `developer` lists topics, people and messages in `waxwing dev`. `peers` calls the other nodes
-//! for them.
+//! `developer` lists topics, people and messages in `waxwing dev`. `rebalance` spreads sessions
+//! over the nodes. `peers` calls the other nodes for them.
 
 mod actions;
 mod assemble;
@@ -18,10 +18,12 @@ mod gauges;
 mod handlers;
 mod inputs;
 mod limits;
+mod lists;
 mod overview;
 mod peers;
 mod probe;
 mod problems;
+mod rebalance;
 mod redis;
 #[cfg(test)]
 mod tests;
@@ -36,29 +38,30 @@ use std::time::{Duration, SystemTime};
 
 pub use actions::{TEST_EVENT, TestResult, TestedNode};
 use database::DatabaseInputs;
-pub use database::{BacklogStatus, DatabaseStatus};
+pub use database::{BacklogStatus, COUNT_MAX, DatabaseStatus};
 pub use developer::{Developer, Directory, PersonRow, TopicRow};
 pub use document::{
     AddressesStatus, ClusterStatus, ControlStatus, HistoryStatus, LimitStatus, LinkStatus,
     LoadStatus, MemberStatus, NodeStatus, PresenceStatus, ProblemStatus, PubsubStatus,
     SessionsStatus, StatusReport, TaskStatus,
 };
-pub use follow::FOLLOW;
 use follow::FollowedTopics;
+pub use follow::{FOLLOW, FollowedContent};
 pub use handlers::{HandlerStatus, HandlersStatus, LiveStatus};
 pub use inputs::NodeInputs;
 use inputs::{CertificateInputs, DiskInputs, ProcessInputs, Readiness, StatusInputs};
 pub use overview::OverviewStream;
 pub use overview::document::{
     Figures, HandlerRow, Headline, HistoryRow, LeasesRow, LinkRow, NodeRow, Overview, ProblemRow,
-    SlowClient, TopicLoad,
+    ServerRow, SlowClient, TopicLoad,
 };
 use overview::samples::Samples;
-use overview::{Overviews, WatchedNamespaces};
+use overview::{Overviews, ServerCache, WatchedNamespaces};
 use parking_lot::Mutex;
 use peers::StatusCallHandler;
 pub use probe::{Probe, ProbeDeps};
 use problems::ProblemLog;
+pub use rebalance::{NodeShare, RATE_MAX, Rebalance};
 use usage::starts::Starts;
 pub use usage::{NodeUsage, StartId, UsageReport, UsageStorage};
 use waxwing_base::types::Time;
@@ -132,6 +135,7 @@ struct StatusInner {
     latest: Mutex<Option<Arc<StatusInputs>>>,
     samples: Mutex<Samples>,
     overviews: Overviews,
+    servers: ServerCache,
     watched_namespaces: WatchedNamespaces,
     followed: FollowedTopics,
     starts: Starts,
@@ -160,6 +164,7 @@ impl StatusHandle {
             latest: Mutex::default(),
             samples: Mutex::default(),
             overviews: Overviews::default(),
+            servers: ServerCache::default(),
             watched_namespaces: WatchedNamespaces::default(),
             followed: FollowedTopics::default(),
             starts: Starts::default(),
@@ -209,6 +214,7 @@ impl StatusHandle {
             let inputs = self.gather();
             gauges::set(&inputs, &self.report_of(&inputs));
             gauges::set_tasks(self.shared.deps.supervisor.task_count());
+            gauges::set_requests(self.shared.deps.broker.request_counts());
             self.set_usage_metrics();
         };
         let is_member = |peer: &str| members.iter().any(|it| it.name.as_str() == peer);
@@ -335,7 +341,7 @@ impl StatusHandle {
                 .report()
                 .with(deps.occupancy.iter().flat_map(Occupancy::report)),
             live: deps.live.report(),
-            database: deps.dispatcher.as_ref().map(DatabaseInputs::of),
+            database: deps.dispatcher.as_ref().map(|it| DatabaseInputs::of(it, deps)),
             limits: deps.limits.get(),
             tasks: latest.map_or_else(|| deps.supervisor.report(), |latest| latest.tasks.clone()),
             load: deps.supervisor.load(),

@@ -8,7 +8,8 @@
 //! Invariants:
 //!
 //! - The time for a summary depends only on the number of members. It visits no topics, sessions or
-//!   tasks. Values that need such a visit come from the last regular one.
+//!   tasks. Values that need such a visit come from the last regular one. `servers` limits the
+//!   share of time for its own visits.
 //! - A node that does not answer delays the document by `ANSWER_MAX` at most.
 //! - A watcher with the view of one namespace gets no figure of another one.
 
@@ -19,6 +20,7 @@ mod namespaces;
 mod past;
 mod rounds;
 pub(super) mod samples;
+mod servers;
 pub(super) mod summary;
 #[cfg(test)]
 mod tests;
@@ -41,6 +43,7 @@ use merge::{NodeAnswer, OverviewInputs};
 pub(super) use namespaces::WatchedNamespaces;
 pub(super) use rounds::Overviews;
 use rounds::Round;
+pub(super) use servers::ServerCache;
 
 /// The document has no figures of a node that answers later.
 const ANSWER_MAX: Duration = Duration::from_millis(700);

@@ -16,6 +16,7 @@ use waxwing_link::{CallError, CallHandler};
 use waxwing_runtime::log;
 
 use super::overview::summary::NodeSummary;
+use super::rebalance::{MoveCall, MoveReply};
 use super::usage::ledger::Index;
 use super::why::facts::{ClientQuery, NodeClients, TopicFacts, TopicName};
 use super::{Directory, NodeUsage, StartId, StatusHandle, StatusInner};
@@ -43,6 +44,8 @@ pub(super) enum Call {
     KeepStart(Arc<NodeUsage>),
     /// Forget a member that is down or lost.
     Forget { node: String },
+    /// A step of `waxwing rebalance`.
+    Moves(MoveCall),
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -60,6 +63,7 @@ pub(super) enum Reply {
     Kept,
     /// Whether the node knew the member as down or lost.
     Forgotten(bool),
+    Moves(MoveReply),
     Refused(String),
 }
 
@@ -109,6 +113,7 @@ impl StatusHandle {
             Call::Clients(query) => Reply::Clients(Box::new(self.clients_here(&query).await)),
             Call::Topics(topics) => Reply::Topics(self.topics_here(&topics)),
             Call::Usage { namespace } => Reply::Usage(self.usage_here(namespace.as_deref())),
+            Call::Moves(call) => Reply::Moves(self.moves_here(call)),
             Call::Starts => Reply::Starts(self.shared.starts.index()),
             Call::Start(id) => Reply::Start(self.shared.starts.get(&id)),
             Call::KeepStart(start) => {

@@ -62,8 +62,8 @@ pub(super) fn problem(
 
 /// These problems are reported after `SETTLED_WITHIN`. Each change needs a moment to reach all
 /// nodes.
-const SETTLING: [&ProblemCode; 3] =
-    [codes::RULES_UNKNOWN, codes::HISTORY_NOT_COPIED, codes::MEMBER_LOST];
+const SETTLING: [&ProblemCode; 4] =
+    [codes::RULES_UNKNOWN, codes::HISTORY_NOT_COPIED, codes::MEMBER_LOST, codes::LOAD_UNEVEN];
 const SETTLED_WITHIN: Duration = Duration::from_secs(10);
 
 /// A limit is reported if at least this percentage is used.

@@ -40,7 +40,7 @@ fn member(called: &str, state: MemberState) -> Member {
         addresses: Addresses::default(),
         version: "1.2.3".into(),
         state,
-        load: Load { sessions: 5, presences: 0 },
+        load: Load { sessions: 5, presences: 0, movable: Some(5) },
         control: None,
         rules: None,
         apps: None,

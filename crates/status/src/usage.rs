@@ -45,6 +45,8 @@ pub struct UsageReport {
     pub silent: Vec<SilentNode>,
     /// Starts that have ended without a drain, so that their totals are lost.
     pub lost: Vec<StartId>,
+    /// Whether the list of earlier starts is full, so that the oldest ones may be missing.
+    pub is_cut: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +66,7 @@ pub struct NodeUsage {
 impl UsageReport {
     /// Adds the ledger to the answers of the nodes that run, and calculates the sums.
     fn complete(&mut self, ledger: &Ledger, view: &View) {
+        self.is_cut = ledger.is_full();
         // A node that drains still answers after it has given its totals away.
         self.nodes.retain(|node| ledger.lacks(&node.id(), true));
         let running: Vec<StartId> = self.nodes.iter().map(NodeUsage::id).collect();

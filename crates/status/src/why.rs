@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 use waxwing_broker::{BrokerError, FOUND_MAX, View};
 
 use super::StatusHandle;
+use super::lists::{cut, cut_lists};
 pub use causes::Cause;
 use facts::{ClientRow, EndedRow, Facts, MessageRow, NodeClients, RefusedRow, TopicFacts};
 pub use question::Question;
@@ -39,7 +40,7 @@ const MESSAGES_MAX: usize = 100;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Answer {
-    /// What the question is about: `user`, `key`, `session`, `address` or `topic`.
+    /// What the question is about: `user`, `key`, `server`, `session`, `address` or `topic`.
     pub kind: String,
     pub client: String,
     pub topic: String,
@@ -58,6 +59,8 @@ pub struct Answer {
     pub messages: Vec<MessageRow>,
     /// Nodes without an answer, with the reason.
     pub silent: Vec<SilentNode>,
+    /// The names of the lists that lack rows, apart from `clients`.
+    pub cut: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,7 +94,14 @@ impl Answer {
         let mut others = causes::find(&facts);
         let cause = others.remove(0);
         let mut messages: Vec<MessageRow> = facts.messages().cloned().collect();
-        let Facts { about, nodes, publishes, mut topics, .. } = facts;
+        let Facts { about, nodes, publishes, mut topics, kept, .. } = facts;
+        let has_more_topics = nodes.iter().any(|node| {
+            topics.iter().filter(|it| it.node == node.name).count() >= this_node::TOPICS_MAX
+        });
+        let has_more_messages = topics.iter().any(|it| {
+            let is_complete = |rows: &Vec<_>| rows.len() < all_nodes::KEPT_MAX as usize;
+            it.more_messages > 0 || (it.has_history && !kept.get(&it.name).is_some_and(is_complete))
+        });
         let mut answer = Self {
             kind: about.kind.as_str().to_owned(),
             client: about.client,
@@ -126,8 +136,6 @@ impl Answer {
         answer.refused.sort_by(|one, other| one.last_s.total_cmp(&other.last_s));
         answer.ended.sort_by(|one, other| one.ended_s.total_cmp(&other.ended_s));
         answer.clients.truncate(FOUND_MAX);
-        answer.refused.truncate(FOUND_MAX);
-        answer.ended.truncate(FOUND_MAX);
 
         topics.sort_by_key(|topic| Reverse(about.topics.contains(&topic.name)));
         answer.topics = topics;
@@ -137,7 +145,12 @@ impl Answer {
         messages.reverse();
         messages.retain(|message| known.insert(message.id.clone()));
         messages.sort_by(|one, other| one.ago_s.total_cmp(&other.ago_s));
-        messages.truncate(MESSAGES_MAX);
+        answer.cut = cut_lists([
+            ("refused", cut(&mut answer.refused, FOUND_MAX)),
+            ("ended", cut(&mut answer.ended, FOUND_MAX)),
+            ("topics", has_more_topics),
+            ("messages", cut(&mut messages, MESSAGES_MAX) || has_more_messages),
+        ]);
         answer.messages = messages;
         answer
     }

@@ -37,7 +37,7 @@ use serde_json::value::RawValue;
 use smallvec::SmallVec;
 use waxwing_changes::Bindings;
 use waxwing_pubsub::history::Since;
-use waxwing_pubsub::{WebForm, web::REALTIME_PREFIX};
+use waxwing_pubsub::{OnceKey, WebForm, web::REALTIME_PREFIX};
 
 use super::identity::Credential;
 use super::phoenix::{ChannelName, Status, put_ok, reply};
@@ -103,6 +103,8 @@ pub(super) struct PublishStep {
     pub(super) echo: bool,
     /// `None` if the client wants no reply.
     pub(super) reply: Option<ReplyTo>,
+    /// The idempotency key in the `ref`. `Client` sets it.
+    pub(super) once: Option<OnceKey>,
 }
 
 #[derive(Debug, Clone, PartialEq)]

@@ -6,6 +6,7 @@
 //! - `joins` opens the session and subscribes to topics.
 //! - `token_wait` keeps the first joins of a Supabase client until its token arrives.
 //! - `pushes` publishes events, tracks presences and renews tokens.
+//! - `repeats` lets a page repeat an event on another node.
 //! - `handlers` passes joins and events to the handlers of topics.
 //! - `changes` has the `postgres_changes` of Supabase channels.
 //! - `parts` has the channels of a live page, in place of all these.
@@ -26,11 +27,13 @@ mod handlers;
 mod joins;
 mod parts;
 mod pushes;
+mod repeats;
 mod reports;
 mod token_wait;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
@@ -111,6 +114,8 @@ pub(super) struct Client {
     origin: Option<Box<str>>,
     channels: Channels,
     tab: Tab,
+    /// `Tab::key_scope` of the page's own secret. `tab` changes in a copy of the page.
+    key_scope: Option<NonZeroUsize>,
     label: ClientLabel,
     rates: Rates,
     session: Option<Attachment>,
@@ -170,8 +175,8 @@ struct Work {
 
 /// What has completed in `Work::running`.
 enum Done {
-    /// It is time to send this refusal.
-    Refused(Bytes),
+    /// It is time to send this refusal or reply.
+    Send(Bytes),
     JoinsMayStart,
     TokenIsLate,
     /// The client has had the time to repeat its joins with a token.
@@ -223,6 +228,7 @@ impl Client {
             named,
             origin,
             channels,
+            key_scope: tab.key_scope(),
             tab,
             label,
             rates,
@@ -412,7 +418,7 @@ impl Client {
 
     fn finish(&mut self, done: Done) {
         match done {
-            Done::Refused(bytes) => self.send(bytes),
+            Done::Send(bytes) => self.send(bytes),
             Done::JoinsMayStart => self.work().is_over_rate = false,
             Done::TokenIsLate => self.request_joins(),
             Done::JoinsAreLate => self.forget_joins(),
@@ -500,7 +506,7 @@ impl Client {
     fn send_later(&mut self, refusal: Bytes) {
         self.run(async move {
             Refusal::delay().await;
-            Done::Refused(refusal)
+            Done::Send(refusal)
         });
     }
 

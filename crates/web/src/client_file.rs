@@ -37,8 +37,8 @@ impl Content {
     }
 }
 
-static CLIENT: LazyLock<Content> =
-    LazyLock::new(|| Content::new(include_bytes!("waxwing.js"), None));
+pub(super) static CLIENT_TEXT: &str = include_str!("waxwing.js");
+static CLIENT: LazyLock<Content> = LazyLock::new(|| Content::new(CLIENT_TEXT.as_bytes(), None));
 static LIVE: LazyLock<Content> =
     LazyLock::new(|| Content::new(include_bytes!("live.js"), Some(include_bytes!("live.js.gz"))));
 static RENEW: LazyLock<Content> = LazyLock::new(|| Content::new(include_bytes!("renew.js"), None));

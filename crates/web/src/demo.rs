@@ -10,8 +10,10 @@ use waxwing_rights::development::{self, DEMO_ISSUER, DEMO_NAMESPACE};
 use waxwing_rights::token::Claims;
 
 use super::WebInner;
+use super::client_file::{CLIENT_TEXT, ClientFile};
 use super::identity::parameter;
 use super::refusal::Refusal;
+use super::route::Route;
 
 /// Lifetime of a token. The page requests another one when it expires.
 const TOKEN_S: u64 = 3_600;
@@ -51,6 +53,15 @@ pub(super) fn respond(
     let (_, kind, content) =
         FILES.iter().find(|(name, ..)| *name == file).ok_or(Refusal::not_found())?;
     Ok(([(header::CONTENT_TYPE, *kind)], *content).into_response())
+}
+
+/// The type and the content of a file that the demo's page loads, by its path.
+pub fn demo_file(path: &str) -> Option<(&'static str, &'static str)> {
+    match Route::of(path)? {
+        Route::Demo(file) => FILES.iter().find(|it| it.0 == file).map(|it| (it.1, it.2)),
+        Route::ClientFile(ClientFile::Client) => Some((SCRIPT, CLIENT_TEXT)),
+        _ => None,
+    }
 }
 
 /// Whether the node accepts the demo's tokens. With keys, it needs the demo's access file for that.

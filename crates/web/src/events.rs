@@ -2,7 +2,7 @@
 //!
 //! `GET v1/events?topic=T&topic=U` opens one session with all its topics. The response begins when
 //! the cluster knows the subscriptions. A browser that reconnects gets what it has missed of topics
-//! with history (`positions`).
+//! with history, and a gap for the others (`positions`).
 //!
 //! Invariants:
 //!
@@ -33,7 +33,7 @@ use waxwing_broker::{
 };
 use waxwing_front::request::EVENT_STREAM;
 use waxwing_pubsub::mailbox::MailboxEntry;
-use waxwing_pubsub::{Copies, WebForm};
+use waxwing_pubsub::{Copies, GapReason, WebForm};
 use waxwing_rights::AuthError;
 
 use super::admission::label_of;
@@ -206,8 +206,12 @@ async fn subscribe(
     let mut answer = format!("retry: {}\n{}\n", random_retry_ms(), positions.line());
     for start in &pending.starts {
         if let Some(Err(loss)) = start.recovered {
-            answer += &positions::not_recovered(&start.topic, loss);
+            answer += &positions::not_recovered(&start.topic.to_string(), loss.as_str());
         }
+    }
+    if positions::is_return(&parts.headers, query) {
+        let gap = |topic| positions::not_recovered(topic, GapReason::Reconnected.as_str());
+        answer.extend(positions.without_history().map(gap));
     }
     attachment.activate(pending, &confirmed, answer.into());
     Ok(positions)

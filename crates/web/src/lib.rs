@@ -68,6 +68,7 @@ use waxwing_runtime::supervise::{Clock, LogLimit, Shutdown, Supervisor};
 use waxwing_runtime::tls::WebTls;
 use waxwing_status::StatusHandle;
 
+pub use demo::demo_file;
 use limits::{AddressTable, RequestTable};
 pub use listener::WebPort;
 use poll::PollTable;

@@ -242,8 +242,13 @@ impl Rates {
 
     /// Takes an event. Returns `false` if there were too many.
     pub(super) fn take_event(&mut self, limits: &Limits, now: Time) -> bool {
+        self.take_event_or_wait(limits, now).is_ok()
+    }
+
+    /// Takes an event. `Err` has the microseconds that it must wait.
+    pub(super) fn take_event_or_wait(&mut self, limits: &Limits, now: Time) -> Result<(), u64> {
         let [_, events, _] = rates(limits);
-        self.events.take(events, 1, now.as_micros()).is_ok()
+        self.events.take(events, 1, now.as_micros()).map_err(|wait| wait.unwrap_or(1_000_000))
     }
 
     /// Charges received bytes. `Err` has the microseconds until the connection may read again.

@@ -7,6 +7,7 @@
 //!
 //! Invariant: the secret never leaves the node. Presences show only a hash of it.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -77,6 +78,12 @@ impl Tab {
     /// forever.
     pub(super) fn random() -> Self {
         Self { token: random_token(), is_new: true }
+    }
+
+    /// Keeps a guest's idempotency keys apart from those of other guests. `None` without a secret.
+    pub(super) fn key_scope(&self) -> Option<NonZeroUsize> {
+        let bytes = self.token.as_bytes().first_chunk().filter(|_| !self.is_new)?;
+        NonZeroUsize::new(usize::from_le_bytes(*bytes))
     }
 
     /// The session of the next page that has the same secret.

@@ -9,11 +9,13 @@ use waxwing_config::value::parse_duration;
 use waxwing_database::Database;
 
 use super::job_filter::{JobFilter, Selection};
-use super::rows::{Row, payload, print_json, print_list};
+use super::rows::{Row, note_limit, payload, print_json, print_list};
 use super::{Source, filter, namespace};
 use crate::cli::Globals;
 use crate::cli::output::{Mark, Object, escape_line, json, line, object, print_notice};
 
+/// The limit of the SQL function `job_errors`.
+const CAUSES_MAX: usize = 100;
 /// The characters of an error that a list shows.
 const ERROR_LEN_MAX: usize = 60;
 /// The jobs that one query returns.
@@ -161,7 +163,7 @@ async fn search(
         let last = page.get(most - 1).map(|job| Row::parse(job.get())).transpose()?;
         jobs.extend(page);
         let Some(id) = last.map(|job| job.cell("id")) else { break };
-        if jobs.len() == limit && !globals.wants_json() {
+        if jobs.len() == limit {
             print_notice(globals, &format!("for older jobs, add --before-id {id}"));
         }
         members.insert("before_id".to_owned(), id.into());
@@ -176,6 +178,9 @@ async fn errors(jobs: &JobFilter, database: &Database, globals: &Globals) -> any
     print_list(&errors, globals, "no errors", &head, |row| {
         (["count", "queue", "kind", "id", "error"].map(|name| row.cell(name)).to_vec(), Mark::Plain)
     })?;
+    let notice =
+        format!("these are the {CAUSES_MAX} most frequent errors; for others, add a filter");
+    note_limit(&errors, CAUSES_MAX, &notice, globals);
     jobs.print_status_hint(globals);
     Ok(())
 }

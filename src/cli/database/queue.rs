@@ -11,11 +11,8 @@ use super::rows::{Row, print_json, print_list};
 use super::{Source, filter, namespace, read_answer};
 use crate::cli::globals::duration;
 use crate::cli::members::seconds;
-use crate::cli::output::{Mark, age, print_notice, thousands};
+use crate::cli::output::{Mark, age, at_least, print_notice};
 use crate::cli::{Globals, Usage};
-
-/// The database counts the jobs of a status up to this number.
-const COUNT_MAX: u64 = 10_000;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  waxwing queue list\n  \
@@ -31,7 +28,8 @@ pub struct QueueArgs {
 
 #[derive(Debug, clap::Subcommand)]
 enum QueueCommand {
-    /// List the queues with their jobs and limits. Without -n, those of all namespaces.
+    /// List the queues with their jobs and limits. Without -n, those of all namespaces. Counts end
+    /// at 10,000.
     List,
     /// Change the given settings of a queue. The value `default` resets a number or the rate.
     Set(Box<SetArgs>),
@@ -157,10 +155,7 @@ fn print(queues: &str, globals: &Globals) -> anyhow::Result<()> {
         ["NAMESPACE", "QUEUE", "READY", "RUNNING", "SCHEDULED", "FAILED", "OLDEST", "SETTINGS"];
     let empty = "no queues; the first job of a queue creates it";
     print_list(queues, globals, empty, &head, |queue| {
-        let count = |status| match queue.number(status).unwrap_or_default() as u64 {
-            COUNT_MAX.. => format!("{}+", thousands(COUNT_MAX)),
-            count => thousands(count),
-        };
+        let count = |status| at_least(queue.number(status).unwrap_or_default() as u64);
         let mut cells = vec![queue.cell("namespace"), queue.cell("name")];
         cells.extend(["ready", "running", "scheduled", "failed"].map(count));
         let oldest = queue.number("oldest_seconds");

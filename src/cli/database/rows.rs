@@ -60,6 +60,13 @@ pub(super) fn print_list(
     Ok(line(&table.render())?)
 }
 
+/// Prints the notice if a JSON list has reached its limit.
+pub(super) fn note_limit(text: &str, limit: usize, notice: &str, globals: &Globals) {
+    if serde_json::from_str::<Vec<&RawValue>>(text).is_ok_and(|rows| rows.len() >= limit) {
+        print_notice(globals, notice);
+    }
+}
+
 pub(super) fn print_json(text: &str) -> anyhow::Result<()> {
     Ok(line(&compact(text))?)
 }

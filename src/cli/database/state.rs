@@ -15,9 +15,14 @@ use super::{Source, namespace, overview};
 use crate::cli::Globals;
 use crate::cli::control::confirm;
 use crate::cli::failure::Hinted;
-use crate::cli::output::{Object, counted, escape_line, json, line, object, print_notice};
+use crate::cli::output::{
+    Object, at_least, counted, escape_line, json, line, object, print_notice,
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// The limit of failed events in the SQL function `state_show`.
+const FAILED_MAX: usize = 5;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  waxwing state show game:7\n  \
@@ -116,13 +121,18 @@ fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
 }
 
 fn show(text: &str, globals: &Globals) -> anyhow::Result<()> {
+    let row = Row::parse(text)?;
+    let Events { timers, running, blocked, outage, failed } = parse(text)?;
+    if failed.len() >= FAILED_MAX {
+        let all = "for all, run: waxwing job list --status failed --group TOPIC";
+        print_notice(globals, &format!("this shows the last {FAILED_MAX} failed events; {all}"));
+    }
     if globals.wants_json() {
         return print_json(text);
     }
-    let row = Row::parse(text)?;
-    let Events { timers, running, blocked, outage, failed } = parse(text)?;
-    let names = ["namespace", "topic", "version", "changed", "waiting"];
+    let names = ["namespace", "topic", "version", "changed"];
     let mut facts = Vec::from(names.map(|name| (name, row.cell(name))));
+    facts.push(("waiting", at_least(row.number("waiting").unwrap_or_default() as u64)));
     let timer = |timer: &Row| format!("{} at {}", timer.cell("event"), timer.cell("run_at"));
     facts.extend(timers.iter().map(|it| ("timer", timer(it))));
     if let Some(event) = running {

@@ -3,10 +3,12 @@
 //! - A request goes to the first node that serves clients.
 //! - Long polling stays on its node while that node serves, because its sessions live there.
 //! - The windows of the demo are spread over the nodes.
+//! - The status page has a prefix, and comes from the HTTP port of a node.
+//! - Without a node, the balancer serves the demo's files itself, so that its buttons can start one.
 //!
 //! Invariants:
 //!
-//! - Requests pass unchanged, so the nodes check `Origin` and `Host`.
+//! - Headers pass unchanged, so the nodes check `Origin` and `Host`.
 //! - A request reaches one node at most. If that node dies, the client's connection closes.
 
 use std::io;
@@ -16,7 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode};
+use http::{HeaderValue, Request, Response, StatusCode, Uri, header};
 use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self as client, SendRequest};
@@ -30,6 +32,7 @@ use waxwing_runtime::supervise::{Supervisor, Task};
 
 use super::buttons::{self, Buttons};
 
+pub(super) const STATUS_PREFIX: &str = "/status-page";
 /// The socket of a window of the demo has this prefix, followed by the id of the window.
 const WINDOW_PREFIX: &str = "/demo-window/";
 const WINDOW_ID_MAX: usize = 32;
@@ -46,8 +49,8 @@ pub(super) struct Target {
     /// The node's own port for browsers. `None` without a process.
     pub(super) address: Option<SocketAddr>,
     pub(super) is_serving: bool,
-    /// The port of its status page.
-    pub(super) http_port: u16,
+    /// The address of its status page.
+    pub(super) http: SocketAddr,
 }
 
 #[derive(Debug)]
@@ -64,6 +67,7 @@ pub(super) struct Balancer {
 /// A connection to a node. Each connection of a client keeps one for its next request.
 struct Upstream {
     node: usize,
+    address: SocketAddr,
     sender: SendRequest<Incoming>,
 }
 
@@ -121,12 +125,21 @@ impl Balancer {
             let (targets, windows) = (self.targets.borrow(), lock(&self.windows));
             return Ok(self.buttons.respond(&request, &targets, &windows).map(Either::Right));
         }
+        if request.uri().path() == STATUS_PREFIX {
+            // The page's addresses are relative.
+            let slash = Response::builder().header(header::LOCATION, format!("{STATUS_PREFIX}/"));
+            let slash = slash.status(StatusCode::TEMPORARY_REDIRECT).body(Full::default());
+            return Ok(slash.unwrap_or_default().map(Either::Right));
+        }
+        let of_status = of_status_page(request.uri());
         let before = lock(kept).take();
-        let Some(mut upstream) = self.choose(request.uri().path(), before).await else {
-            let message = "no node runs; type r1 in the terminal of waxwing dev";
-            let refusal = buttons::refusal(StatusCode::SERVICE_UNAVAILABLE, "not_ready", message);
-            return Ok(refusal.map(Either::Right));
+        let chosen = self.choose(request.uri().path(), of_status.is_some(), before).await;
+        let Some(mut upstream) = chosen else {
+            return Ok(without_node(request.uri().path()).map(Either::Right));
         };
+        if let Some(uri) = of_status {
+            *request.uri_mut() = uri;
+        }
         let window = window_of(request.uri().path()).map(|id| (id.to_owned(), upstream.node));
         let of_client = upgrade::on(&mut request);
         let mut response = upstream.sender.send_request(request).await?;
@@ -139,7 +152,12 @@ impl Balancer {
     }
 
     /// Connects to the best node that accepts the connection.
-    async fn choose(&self, path: &str, mut before: Option<Upstream>) -> Option<Upstream> {
+    async fn choose(
+        &self,
+        path: &str,
+        is_status: bool,
+        mut before: Option<Upstream>,
+    ) -> Option<Upstream> {
         let is_poll = path.ends_with("/longpoll");
         let polled = is_poll.then(|| self.polled.load(Ordering::Relaxed));
         let order = {
@@ -148,7 +166,9 @@ impl Balancer {
             order(&self.targets.borrow(), polled, windows)
         };
         for (node, address) in order {
-            let upstream = match before.take_if(|it| it.node == node && it.sender.is_ready()) {
+            let address = if is_status { self.targets.borrow()[node].http } else { address };
+            let upstream = match before.take_if(|it| it.address == address && it.sender.is_ready())
+            {
                 None => self.connect(node, address).await.ok(),
                 open => open,
             };
@@ -168,7 +188,7 @@ impl Balancer {
         let (sender, connection) =
             client::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         self.spawn(connection.with_upgrades());
-        Ok(Upstream { node, sender })
+        Ok(Upstream { node, address, sender })
     }
 
     /// Carries a WebSocket until one side closes it.
@@ -191,6 +211,22 @@ impl Balancer {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The address on a node's HTTP port, if the request belongs to the status page.
+fn of_status_page(uri: &Uri) -> Option<Uri> {
+    let rest = uri.path_and_query()?.as_str().strip_prefix(STATUS_PREFIX)?;
+    rest.starts_with('/').then(|| rest.parse().ok())?
+}
+
+fn without_node(path: &str) -> Response<Full<Bytes>> {
+    let Some((kind, content)) = waxwing_web::demo_file(path) else {
+        let message = "no node runs; type r1 in the terminal of waxwing dev";
+        return buttons::refusal(StatusCode::SERVICE_UNAVAILABLE, "not_ready", message);
+    };
+    let mut response = Response::new(Full::from(content));
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    response
 }
 
 fn window_of(path: &str) -> Option<&str> {
@@ -233,7 +269,7 @@ mod tests {
                 state: String::new(),
                 address: (kind != 'd').then(|| ([127, 0, 0, 1], 1).into()),
                 is_serving: kind == 's',
-                http_port: 2,
+                http: ([127, 0, 0, 1], 2).into(),
             };
             let targets: Vec<_> = nodes.chars().map(target).collect();
             let windows: Vec<_> = windows.iter().map(|node| (String::new(), *node)).collect();

@@ -52,7 +52,7 @@ impl Buttons {
                     "name": node.name,
                     "state": node.state,
                     "runs": node.address.is_some(),
-                    "http_port": node.http_port,
+                    "http_port": node.http.port(),
                     "windows": here,
                 })
             });

@@ -252,7 +252,7 @@ impl Cluster {
             state: node.state(),
             address: node.web,
             is_serving: node.is_serving(self.clock.now()),
-            http_port: plan.http.port(),
+            http: plan.http,
         };
         self.nodes.iter().zip(&self.plan.nodes).map(target).collect()
     }

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 
+use super::balancer::STATUS_PREFIX;
 use crate::cli::output::{Mark, Table};
 
 #[derive(Debug, Clone)]
@@ -77,8 +78,7 @@ pub(super) fn render(rows: &[Row], hints: Hints<'_>) -> String {
         if !has_app {
             let _ = write!(out, "\n  redis-cli -p {} publish room:1 hi", first.redis.port());
         }
-        let running = rows.iter().find(|row| row.pid.is_some()).unwrap_or(first);
-        let _ = write!(out, "\nstatus page: http://{}/#dev={dev_token}", running.http);
+        let _ = write!(out, "\nstatus page: http://{}{STATUS_PREFIX}/#dev={dev_token}", first.web);
         let _ = write!(out, "\nfor browsers:\n  demo    http://{}/#dev={dev_token}", first.web);
         let _ = write!(out, "\n  socket  ws://{}/socket\n  token   {page_token}", first.web);
     }
@@ -114,7 +114,7 @@ try:
   waxwing --node 127.0.0.1:17410 presence watch room:1
   waxwing --node 127.0.0.1:7400 presence track room:1 alice
   redis-cli -p 7403 publish room:1 hi
-status page: http://127.0.0.1:7402/#dev=d
+status page: http://127.0.0.1:7404/status-page/#dev=d
 for browsers:
   demo    http://127.0.0.1:7404/#dev=d
   socket  ws://127.0.0.1:7404/socket

@@ -115,6 +115,7 @@ fn grpc(objects: &Objects, namespace: &str) -> Vec<Row> {
         row("Admin/Members", ()),
         row("Admin/Join", request!(JoinRequest { seeds: ["127.0.0.1:1".to_owned()] })),
         row("Admin/Drain", ()),
+        row("Admin/Rebalance", ()),
         row("Admin/Leave", ()),
         row("Admin/ListSessions", ()).shows(),
         row("Admin/DescribeSession", request!(DescribeSessionRequest { id: id })).shows(),

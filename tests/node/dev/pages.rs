@@ -50,6 +50,7 @@ async fn address_for_pages_survives_each_node() {
         dev.keys(&format!("k{name}")).await;
         dev.expect_line(&format!("node {name} killed")).await;
         expect_delivery(&dev, &token).await;
+        assert_eq!(get(dev.at(4), "/status-page/status/cluster").await.unwrap().status, 200);
         let session = open_poll(&dev).await;
         dev.keys(&format!("r{name}")).await;
         dev.expect_line(&format!("node {name} is ready")).await;
@@ -79,7 +80,11 @@ async fn buttons_need_the_printed_token() {
         assert_eq!(exchange(pages, line, headers, "").await.0, expected, "{line} {headers}");
     }
     dev.expect_line("node a killed").await;
-    assert_eq!(exchange(pages, "GET /readyz", "", "").await.0, 503);
+    for (path, expected) in
+        [("/readyz", 503), ("/status-page/", 503), ("/", 200), ("/v1/waxwing.js", 200)]
+    {
+        assert_eq!(exchange(pages, &format!("GET {path}"), "", "").await.0, expected, "{path}");
+    }
     assert_eq!(exchange(pages, "POST /demo/nodes/a/start", &own, "").await.0, 202);
     until("a is ready", async || exchange(pages, "GET /readyz", "", "").await.0 == 200).await;
     dev.quit().await;

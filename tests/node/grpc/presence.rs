@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cluster_tests::in_process::TestNode;
+use cluster_tests::caller::Caller;
+use cluster_tests::grpc::Session;
+use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::wait::{TIMEOUT, until, within};
 use tonic::Code;
 use waxwing_config::Limits;
@@ -17,6 +19,7 @@ fn track(key: &str, meta: &str, revision: u64) -> v1::TrackRequest {
         id: "1".to_owned(),
         meta: meta.to_owned().into(),
         revision,
+        restores: false,
     }
 }
 
@@ -349,4 +352,35 @@ async fn slow_watcher_gets_new_snapshot() {
         assert!(event.leaves.is_empty());
     }
     assert!(resets > 0, "the mailbox held 80 MB, but its limit is 2 MiB");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restored_presence_stays_until_both_sessions_end_it() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let open = async |name| {
+        Session::open(&Caller::default(), &cluster.node(name), v1::Hello::default()).await.unwrap()
+    };
+    let mut watcher = open("a").await;
+    watcher.send_one(5, Kind::Watch(watch("room", false))).await;
+    watcher.reply().await;
+    watcher.presence().await;
+    for (node, key, first_to_end) in
+        [("a", "ann", 0), ("a", "bob", 1), ("b", "cy", 0), ("b", "di", 1)]
+    {
+        let mut sessions = [open(node).await, open("a").await];
+        sessions[0].tracked(Kind::Track(track(key, "live", 1))).await;
+        assert_eq!(summary(&watcher.presence().await), [format!("+{key}live!")]);
+        let restore = v1::TrackRequest { restores: true, ..track(key, "old", 7) };
+        sessions[1].tracked(Kind::Track(restore)).await;
+
+        sessions[first_to_end].tracked(untrack(key)).await;
+        if first_to_end == 0 {
+            assert_eq!(summary(&watcher.presence().await), [format!("~{key}old")]);
+        }
+        let last = &mut sessions[1 - first_to_end];
+        last.tracked(Kind::Update(track(key, "new", 8))).await;
+        assert_eq!(summary(&watcher.presence().await), [format!("~{key}new")]);
+        last.tracked(untrack(key)).await;
+        assert_eq!(summary(&watcher.presence().await), [format!("-{key}!")]);
+    }
 }

@@ -11,6 +11,7 @@ use cluster_tests::wait::within;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use waxwing_base::history_rules::Keep;
+use waxwing_client::Event;
 use waxwing_config::Config;
 use waxwing_node::NodeHandle;
 use waxwing_proto::v1::request::Kind;
@@ -180,5 +181,33 @@ async fn invalid_key_is_refused() {
             code,
             key,
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn repeat_is_dropped_after_many_later_messages() {
+    // With 10, history has evicted the messages, and keeps only their keys.
+    for messages in [10_000, 10] {
+        let mut cluster = Cluster::start(&["a", "b", "c"]).await;
+        for name in ["a", "b", "c"] {
+            keep_all(&cluster.node(name), Keep { messages, ..Keep::DEFAULT });
+        }
+        let (_client, mut events) = cluster.subscriber("a", "orders").await;
+        for key in (0..300).map(|n| n.to_string()) {
+            publish(&cluster.node("a"), "orders", &key).await;
+        }
+        texts(&mut events, 300).await;
+        cluster.kill("a").await;
+        let mut next = async || within("an event arrives", events.next()).await.unwrap();
+        while !matches!(next().await, Event::Reconnected { .. }) {}
+        for key in (0..=300).map(|n| n.to_string()) {
+            publish(&cluster.node("b"), "orders", &key).await;
+        }
+        let first = loop {
+            if let Event::Messages(batch) = next().await {
+                break batch.messages().next().unwrap().payload().to_vec();
+            }
+        };
+        assert_eq!(first, b"300", "{messages} kept");
     }
 }

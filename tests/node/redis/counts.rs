@@ -192,3 +192,14 @@ async fn subscribe_over_limit_is_rejected_and_counted() {
     client.expect_reply(&[b"SUBSCRIBE", b"a", b"b", b"c"], refused).await;
     assert!(counted() > before);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn list_of_channels_is_complete() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let names = Vec::from_iter((0..20_000).map(|n| format!("a-long-name-of-a-channel:{n}")));
+    let (client, _events) = cluster.client("a").await;
+    client.subscribe(names.clone(), [""; 0]).await.unwrap();
+    let mut redis = Redis::connect(&cluster.node("b")).await;
+    let Reply::Array(listed) = redis.call(&[b"PUBSUB", b"CHANNELS"]).await else { panic!() };
+    assert_eq!(listed.len(), names.len());
+}

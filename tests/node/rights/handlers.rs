@@ -182,7 +182,7 @@ async fn event_of_handler_never_reaches_its_topic() {
                 .send_event(
                     sent,
                     &[],
-                    EventOptions { echo: false, sender: None },
+                    EventOptions { echo: false, sender: None, once: None },
                     node.clock().now()
                 )
                 .err(),

@@ -88,7 +88,7 @@ async fn address_has_a_limited_number_of_streams() {
         let mut source = open().await;
         assert!(source.line().await.is_some_and(|line| line.starts_with("retry: ")));
         // A refusal continues with its event.
-        source.line().await.as_deref() == Some("")
+        source.line().await.as_deref() == Some("id: no_history")
     })
     .await;
 }

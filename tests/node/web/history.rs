@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use cluster_tests::browser::Browser;
+use cluster_tests::http::exchange;
 use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::websocket::Message;
 use serde_json::{Value, json};
 use waxwing_base::history_rules::Keep;
+use waxwing_client::{Confirm, Publish};
 
 use super::events::{open_stream, reopen_stream};
 use super::{backend, config, publish, start, token};
@@ -127,10 +129,12 @@ async fn event_stream_continues_on_another_node() {
             publish(&backend, topic, "", &[topic.as_bytes()]).await;
         }
         let mut source = reopen_stream(&b, &query, &last_id).await;
-        let mut received = Vec::new();
-        for _ in missed {
-            received.push(source.next().await.unwrap().1);
+        let (mut received, mut gaps) = (Vec::new(), Vec::new());
+        for _ in topics {
+            let (event, data) = source.next().await.unwrap();
+            if event == "gap" { &mut gaps } else { &mut received }.push(data);
         }
+        assert!(gaps.iter().all(|gap| gap.contains(r#""topic":"plain""#)), "{gaps:?}");
         // The order holds for each topic.
         received.sort_unstable();
         let mut expected = missed.to_vec();
@@ -228,4 +232,77 @@ async fn slow_page_receives_gap_for_evicted_messages() {
     }
     let is_possible = |gap: &Value| gap["reason"] == "slow_subscriber" && gap["missing"].is_null();
     assert!(!gaps.is_empty() && gaps.iter().all(is_possible), "{gaps:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn returning_stream_without_history_gets_a_gap() {
+    let node = start(|_| ()).await;
+    let query = format!("topic=plain&{}", token("ann"));
+    let mut source = open_stream(&node, &query).await;
+    publish(&backend(&node).await, "plain", "", &[b"first"]).await;
+    assert_eq!(source.next().await.unwrap().1, "first");
+    let mut source = reopen_stream(&node, &query, &source.last_id).await;
+    assert_eq!(source.expect_event("gap").await["reason"], "reconnected");
+}
+
+/// Sends an event with a key, and waits for its reply.
+async fn send_once(page: &mut Browser, key: &str, n: u64) {
+    let reference = format!("once:{key}");
+    page.send(json!(["1", reference, ROOM, "chat", { "n": n }]).to_string()).await;
+    let mut reply = page.json().await;
+    while reply[3] != "phx_reply" {
+        reply = page.json().await;
+    }
+    assert_eq!((&reply[1], &reply[4]["status"]), (&json!(reference), &json!("ok")), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn repeated_event_of_a_page_arrives_once() {
+    let mut cluster = Cluster::of(["a", "b"].map(config)).await;
+    // A guest has no user, and its keys belong to its tab.
+    let page = async |node: &_, user: &str, tab: &str| {
+        let mut page = Browser::connect(node, &format!("{}&tab={tab:0>16}", token(user))).await;
+        let wishes = json!({ "watch": "none", "waxwing": true });
+        let joined = join(&mut page, ROOM, wishes).await;
+        assert_eq!(joined["waxwing"]["repeat"], json!({ "except": [] }), "{joined}");
+        page
+    };
+    let b = cluster.node("b");
+    let mut plain = Browser::connect(&b, &token("ann")).await;
+    let joined = join(&mut plain, "plain", json!({ "watch": "none", "waxwing": true })).await;
+    assert!(joined["waxwing"]["repeat"].is_null(), "{joined}");
+    let mut reader = page(&b, "reader", "0").await;
+    send_once(&mut page(&cluster.node("a"), "ann", "1").await, "k1", 1).await;
+    send_once(&mut page(&cluster.node("a"), "", "2").await, "k1", 2).await;
+    cluster.kill("a").await;
+    for (user, tab, key, n) in [
+        ("ann", "3", "k1", 1),
+        ("", "2", "k1", 2),
+        ("ann", "4", "k2", 3),
+        ("bob", "5", "k1", 4),
+        ("", "6", "k1", 5),
+    ] {
+        send_once(&mut page(&b, user, tab).await, key, n).await;
+    }
+    for n in 1..=5 {
+        let mut message = reader.json().await;
+        while message[3] != "chat" {
+            message = reader.json().await;
+        }
+        assert_eq!(message[4], json!({ "n": n }));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn backend_can_not_close_the_channels_of_pages() {
+    let node = start(|_| ()).await;
+    let backend = backend(&node).await;
+    for event in ["phx_close", "presence_diff", "gap"] {
+        let publish = Publish::new("room", b"{}").event(event).confirm(Confirm::Node);
+        let refused = format!("{:?}", backend.publish(publish).await);
+        assert!(refused.contains("event_reserved"), "{refused}");
+        let (address, header) = (node.bound().http.unwrap(), format!("waxwing-event: {event}\r\n"));
+        let (status, body) = exchange(address, "POST /v1/topics/room/publish", &header, "{}").await;
+        assert!(status == 400 && body.contains("event_reserved"), "{body}");
+    }
 }

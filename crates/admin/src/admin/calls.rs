@@ -15,13 +15,14 @@ use waxwing_proto::v1::{
     DescribeSessionRequest, DescribeTopicRequest, DrainEvent, DrainRequest, JoinRequest,
     JoinResponse, KillSessionRequest, KillSessionResponse, LeaveRequest, LeaveResponse,
     ListSessionsRequest, ListSessionsResponse, ListTopicsRequest, ListTopicsResponse,
-    MembersRequest, MembersResponse, SessionInfo, SetLogLevelRequest, SetLogLevelResponse,
-    StatusRequest, StatusResponse, TopicInfo, UsageRequest, UsageResponse, WatchClusterRequest,
-    WatchClusterResponse, WhyRequest, WhyResponse,
+    MembersRequest, MembersResponse, RebalanceRequest, RebalanceResponse, SessionInfo,
+    SetLogLevelRequest, SetLogLevelResponse, StatusRequest, StatusResponse, TopicInfo,
+    UsageRequest, UsageResponse, WatchClusterRequest, WatchClusterResponse, WhyRequest,
+    WhyResponse,
 };
 use waxwing_runtime::log;
 use waxwing_runtime::supervise::Task;
-use waxwing_status::{Answer, Question, TopicName};
+use waxwing_status::{Answer, Question, RATE_MAX, TopicName};
 
 use super::AdminService;
 use crate::ResponseStream;
@@ -102,6 +103,31 @@ pub(super) async fn drain(
     let events = ReceiverStream::new(events).map(|step| Ok(convert::drain_event(step)));
     let failure = ReceiverStream::new(failure).map(Err);
     Ok(Response::new(Box::pin(events.chain(failure))))
+}
+
+pub(super) async fn rebalance(
+    admin: &AdminService,
+    request: Request<RebalanceRequest>,
+) -> Result<Response<ResponseStream<RebalanceResponse>>, Status> {
+    RequestContext::require_admin(&request)?;
+    let RebalanceRequest { dry_run, rate } = *request.get_ref();
+    if rate > RATE_MAX {
+        let wrong = format!("the rate {rate} is too high; use {RATE_MAX} at most");
+        return Err(convert::status(Code::InvalidArgument, "invalid", wrong));
+    }
+    if !dry_run {
+        log::audit(Some(&author(&request)), "requested a rebalance");
+    }
+    let (status, (sender, reports)) = (admin.deps.status.clone(), mpsc::channel(1));
+    let task = Task::Session("admin rebalance".to_owned());
+    let run = async move { status.rebalance(dry_run, rate, sender).await };
+    let _ = admin.deps.supervisor.spawn(task, run);
+    let responses = ReceiverStream::new(reports).map(|report| {
+        let json = serde_json::to_string(&report)
+            .map_err(|error| convert::status(Code::Internal, "report", error.to_string()))?;
+        Ok(RebalanceResponse { json })
+    });
+    Ok(Response::new(Box::pin(responses)))
 }
 
 pub(super) async fn leave(

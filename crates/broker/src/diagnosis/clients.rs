@@ -1,4 +1,4 @@
-//! Finds clients for an operator who knows a user, a key, a session or an address.
+//! Finds clients for an operator who knows a user, a key, a server, a session or an address.
 //!
 //! Invariants:
 //!
@@ -34,9 +34,9 @@ const NAMES_MAX: usize = 100;
 /// What an operator knows about a client.
 #[derive(Debug, Clone, Copy)]
 pub struct ClientSearch<'a> {
-    /// A user, the id of a key or of a session, or the address of a client with or without its
-    /// port. Empty for all refusals of `topic`, and for ended connections that were subscribed to
-    /// it.
+    /// A user, the id of a key or of a session, the name of a server, or the address of a client
+    /// with or without its port. Empty for all refusals of `topic`, and for ended connections that
+    /// were subscribed to it.
     pub text: &'a str,
     /// The topic that should reach the client. May be empty.
     pub topic: &'a str,
@@ -49,7 +49,7 @@ pub struct FoundClients {
     pub clients: Vec<FoundClient>,
     /// The number of all clients, including those that are not in `clients`.
     pub total: u64,
-    /// The latest first.
+    /// The latest first. One row more than `FOUND_MAX` shows that there are others.
     pub refused: Vec<RefusedRequest>,
     pub ended: Vec<EndedConnection>,
 }
@@ -60,6 +60,10 @@ pub struct FoundClient {
     pub name: ClientName,
     /// The name of the client program.
     pub program: String,
+    /// As `name`, `group` and `users` of `SessionReport`.
+    pub server: String,
+    pub group: String,
+    pub users: u64,
     /// `false` while the node waits for its return.
     pub is_connected: bool,
     /// When its latest connection here began, in Unix time.
@@ -107,14 +111,16 @@ impl Broker {
             let topic = short(topic);
             let is_refused = |it: &RefusedRequest| it.topic == topic && view.sees(&it.client);
             let was_in = |it: &EndedConnection| it.topics.contains(&topic) && view.sees(&it.client);
-            let (refused, ended) = incidents.find(FOUND_MAX, &is_refused, &was_in);
+            let (refused, ended) = incidents.find(FOUND_MAX + 1, &is_refused, &was_in);
             return FoundClients { refused, ended, ..FoundClients::default() };
         };
         let clients = self.shared.clients_like(&term, view);
         let latest: Vec<SessionId> = clients.iter().take(FOUND_MAX).map(|(id, _)| *id).collect();
         let fits = |client: &ClientName| term.fits(client) && view.sees(client);
-        let (refused, ended) =
-            incidents.find(FOUND_MAX, &|it| fits(&it.client), &|it| fits(&it.client));
+        let has_ended = |it: &EndedConnection| {
+            fits(&it.client) || (*it.server == *term.name && view.sees(&it.client))
+        };
+        let (refused, ended) = incidents.find(FOUND_MAX + 1, &|it| fits(&it.client), &has_ended);
         FoundClients {
             clients: self.shared.describe_clients(&latest, Some(topic)),
             total: clients.len() as u64,
@@ -152,6 +158,11 @@ impl Broker {
         ClientFigures { users: table.users.count(view), connections, refused }
     }
 
+    /// The namespaces with a connected client.
+    pub fn namespaces(&self) -> BTreeSet<Namespace> {
+        self.shared.table.lock().by_namespace.keys().cloned().collect()
+    }
+
     /// As in `Authenticator::watch_namespace`.
     pub fn watch_namespace(&self, namespace: &Namespace) -> Option<NamespaceWatch> {
         self.authenticator().watch_namespace(namespace)
@@ -165,10 +176,13 @@ impl BrokerInner {
         term: &SearchTerm<'_>,
         view: &View,
     ) -> Vec<(SessionId, Arc<ClientInfo>)> {
+        let named = self.servers().filter(|(_, server, _)| *server.name == *term.name);
+        let named = BTreeSet::from_iter(named.map(|(id, ..)| id));
         let fits = |(id, info): &(SessionId, Arc<ClientInfo>)| {
             let auth = &info.auth;
             let names = [auth.subject(), auth.key_id()].map(Option::unwrap_or_default);
-            view.includes(auth.namespace()) && term.fits_any(names, Some(*id), &info.address)
+            view.includes(auth.namespace())
+                && (named.contains(id) || term.fits_any(names, Some(*id), &info.address))
         };
         let table = self.table.lock();
         let sessions = if term.address.is_some() {
@@ -176,7 +190,7 @@ impl BrokerInner {
         } else {
             let mut sessions = table.users.sessions(view, &term.name);
             sessions.extend(table.clients_by_key.of(&term.name));
-            sessions.extend(term.session);
+            sessions.extend(term.session.iter().chain(&named));
             sessions
         };
         drop(table);
@@ -198,7 +212,8 @@ impl BrokerInner {
         };
         let now = self.clock.now();
         let describe = |row: Row| {
-            let report = row.report();
+            let mut report = row.report();
+            self.count_users(&mut report);
             let ClientInfo { auth, address, ends, .. } = &*row.info;
             let (session, front) = (Some(report.id), row.info.front());
             let requester = Requester { auth, session, front, address };
@@ -206,6 +221,9 @@ impl BrokerInner {
             FoundClient {
                 name: requester.name(),
                 program: report.client,
+                server: report.name,
+                group: report.group,
+                users: report.users,
                 is_connected: report.attached,
                 since_ms: report.since_ms,
                 expires_in_s: ends.map(|ends| ends.since(now).as_secs()),

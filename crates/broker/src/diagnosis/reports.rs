@@ -8,8 +8,9 @@ use waxwing_base::types::{Namespace, SessionId};
 use waxwing_pubsub::mailbox::MailboxReport;
 
 use crate::sessions::decisions::SessionView;
+use crate::sessions::servers::Server;
 use crate::sessions::state::{AttachmentState, ClientInfo};
-use crate::{Broker, BrokerError, Table, View};
+use crate::{Broker, BrokerError, BrokerInner, Table, View};
 
 /// The maximum number of topics, and of patterns, in the description of a session.
 const NAMES_MAX: usize = 1_000;
@@ -35,6 +36,12 @@ pub struct SessionReport {
     pub namespace: Namespace,
     pub front: &'static str,
     pub client: String,
+    /// The name of the application server. Empty for other clients.
+    pub name: String,
+    /// The group that the session is a member of, or empty.
+    pub group: String,
+    /// Different presence keys of a server's session.
+    pub users: u64,
     pub address: String,
     pub attached: bool,
     pub epoch: u64,
@@ -53,6 +60,7 @@ impl Broker {
     pub fn list(&self, filter: &SessionFilter, view: &View) -> (Vec<SessionReport>, u64) {
         let mut listing = Listing::new(filter, view);
         while listing.visit_next(&self.shared.table) {}
+        listing.found.iter_mut().for_each(|report| self.shared.count_users(report));
         (listing.found, listing.total)
     }
 
@@ -66,6 +74,10 @@ impl Broker {
         while listing.visit_next(&self.shared.table) {
             tokio::task::yield_now().await;
         }
+        for report in &mut listing.found {
+            self.shared.count_users(report);
+            tokio::task::coop::consume_budget().await;
+        }
         (listing.found, listing.total)
     }
 
@@ -77,7 +89,17 @@ impl Broker {
             return Err(BrokerError::UnknownSession(id.chars().take(64).collect()));
         };
         let (topics, patterns) = row.names(NAMES_MAX);
-        Ok(SessionReport { topics, patterns, ..row.report() })
+        let mut report = SessionReport { topics, patterns, ..row.report() };
+        self.shared.count_users(&mut report);
+        Ok(report)
+    }
+}
+
+impl BrokerInner {
+    pub(crate) fn count_users(&self, report: &mut SessionReport) {
+        if !report.name.is_empty() {
+            report.users = self.replicator.users_of(report.id);
+        }
     }
 }
 
@@ -132,6 +154,7 @@ pub(crate) struct Row {
     pub(crate) info: Arc<ClientInfo>,
     /// `None` if the session has no attachment here.
     pub(crate) state: Option<Arc<AttachmentState>>,
+    server: Option<Arc<Server>>,
 }
 
 impl Table {
@@ -141,7 +164,7 @@ impl Table {
             view.attachment.or(view.older).and_then(|at| self.attachments.get(&at)).cloned();
         let info = state.as_ref().map(|state| state.info());
         let info = info.or_else(|| self.clients.get(&id).cloned())?;
-        Some(Row { id, view, info, state })
+        Some(Row { id, view, info, state, server: self.servers.by_session.get(&id).cloned() })
     }
 }
 
@@ -169,8 +192,15 @@ impl Row {
     }
 
     pub(crate) fn report(&self) -> SessionReport {
+        let server = self.server.as_deref();
         SessionReport {
             id: self.id,
+            name: server.map(|it| it.name.to_string()).unwrap_or_default(),
+            group: server
+                .and_then(|it| it.group.get())
+                .map(ToString::to_string)
+                .unwrap_or_default(),
+            users: 0,
             namespace: self.info.auth.namespace().clone(),
             front: self.info.front(),
             client: String::from(&**self.info.client.lock()),

@@ -28,6 +28,7 @@ pub fn statuses() -> impl Iterator<Item = Statuses> {
         (E::Key(BadKey::Empty), "InvalidArgument", 400, 400, true),
         (E::BadToken(1), "InvalidArgument", 400, 400, true),
         (E::Invalid(String::new()), "InvalidArgument", 400, 400, true),
+        (E::EventReserved, "InvalidArgument", 400, 400, true),
         (E::PayloadTooLarge { size, max }, "ResourceExhausted", 413, 413, true),
         (E::MetadataTooLarge { size, max }, "ResourceExhausted", 413, 413, true),
         (E::HeadersTooLarge { size, max }, "ResourceExhausted", 431, 400, true),

@@ -11,9 +11,10 @@
 
 use std::sync::atomic::Ordering;
 
-use waxwing_base::types::{SessionId, Time};
-use waxwing_pubsub::Messages;
+use waxwing_base::types::{SessionId, Time, Topic};
 use waxwing_pubsub::web::PAYLOAD_HEADER;
+use waxwing_pubsub::{Messages, OnceKey};
+use waxwing_rights::{EventRoute, TopicRules};
 use waxwing_router::{Confirm, DeliveryScope, EnqueuedPublish, Publish, PublishError, Published};
 
 use crate::auth::admissions::{self, Admissions};
@@ -21,6 +22,8 @@ use crate::{Attachment, AuthContext, Broker, BrokerError, BrokerInner, RequestKi
 
 /// The sender of an event whose client has no user, and is no backend.
 const GUEST: &str = "~";
+/// An event that no rule can name.
+const UNNAMED_EVENT: &str = "phx_unnamed";
 
 /// An event that a user sends to a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +42,15 @@ pub struct EventOptions<'a> {
     pub echo: bool,
     /// Replaces the client's user as the sender.
     pub sender: Option<&'a str>,
+    /// Makes the event safe to repeat, and lets the cluster confirm it.
+    pub once: Option<OnceKey>,
+}
+
+/// The events of a topic that a client can repeat with a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RepeatableEvents {
+    Only(Vec<String>),
+    Except(Vec<String>),
 }
 
 impl ClientEvent<'_> {
@@ -56,7 +68,7 @@ impl Attachment {
         &self,
         event: ClientEvent<'_>,
         later: &[&[u8]],
-        EventOptions { echo, sender }: EventOptions<'_>,
+        EventOptions { echo, sender, once }: EventOptions<'_>,
         now: Time,
     ) -> Result<
         impl Future<Output = Result<EnqueuedPublish, PublishError>> + Send + use<>,
@@ -74,8 +86,36 @@ impl Attachment {
         Ok(async move {
             // A node that starts receives the topic rules before the caller polls this.
             shared.set_history(&mut publish, &info.auth);
+            if once.is_some() {
+                (publish.messages.once, publish.confirm) = (once, Confirm::Cluster);
+                publish.history.iter_mut().for_each(|kept| kept.keeps_order = !kept.keep.latest);
+            }
             shared.router.enqueue(publish, now).await
         })
+    }
+
+    /// The events that go to the topic, and that its history keeps. `None` if there are none, or if
+    /// the topic has `latest`, where a late repeat would replace a newer value.
+    pub fn repeatable_events(&self, topic: &Topic) -> Option<RepeatableEvents> {
+        let (auth, router) = (&self.info.auth, &self.shared.router);
+        router.kept(topic, None).filter(|kept| !kept.keep.latest)?;
+        let rules = auth.usage().map(|usage| usage.rules());
+        let is_repeatable = |event: &str| {
+            let route = |rules: &TopicRules| {
+                matches!(rules.event_route(topic.name(), event), EventRoute::Topic)
+            };
+            let message = Messages::of_event(event, [&b""[..]]);
+            rules.as_ref().is_none_or(|rules| rules.as_deref().is_some_and(route))
+                && router.kept_messages(topic, &message, None).is_some()
+        };
+        let are_others_repeatable = is_repeatable(UNNAMED_EVENT);
+        let named = rules.iter().flatten().flat_map(|rules| rules.named_events(topic.name()));
+        let exceptions = named.filter(|event| is_repeatable(event) != are_others_repeatable);
+        let exceptions = Vec::from_iter(exceptions.map(str::to_owned));
+        if are_others_repeatable {
+            return Some(RepeatableEvents::Except(exceptions));
+        }
+        (!exceptions.is_empty()).then_some(RepeatableEvents::Only(exceptions))
     }
 }
 

@@ -3,6 +3,7 @@
 //! Invariant: only a key with the right `serve` receives the messages of a group, and no token can
 //! send a request or a reply.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use waxwing_pubsub::MessagesBuilder;
 use waxwing_rights::Right;
 use waxwing_router::{REPLY_TO, ReplyAddress, TIMEOUT};
 
-use crate::{Attachment, BrokerError, RequestKind, check_sizes};
+use crate::{Attachment, Broker, BrokerError, RequestKind, check_sizes};
 
 /// A request to the groups of a topic.
 #[derive(Debug, Clone)]
@@ -26,6 +27,15 @@ pub struct Call {
 
 fn invalid(what: &str) -> BrokerError {
     BrokerError::Invalid(what.to_owned())
+}
+
+impl Broker {
+    /// The requests of this node's clients, by their result.
+    pub fn request_counts(&self) -> [(&'static str, u64); 2] {
+        let shared = &self.shared;
+        [("sent", &shared.requests_sent), ("no_responders", &shared.requests_unserved)]
+            .map(|(result, count)| (result, count.load(Ordering::Relaxed)))
+    }
 }
 
 impl Attachment {
@@ -49,6 +59,9 @@ impl Attachment {
                 ));
             }
             router.join_group(mailbox, self.info.auth.namespace(), group, prefetch);
+            if let Some(server) = self.shared.table.lock().servers.by_attachment.get(&self.id()) {
+                server.group.get_or_init(|| group.into());
+            }
             Ok(())
         });
         joined.inspect_err(|error| self.refuse(RequestKind::Join, b"", error))
@@ -102,8 +115,11 @@ impl Attachment {
         check_sizes(call.payload.len(), message.payload_bytes() - call.payload.len(), &limits)?;
         auth.may_publish_to(&topic)?;
         auth.charge(&message, now)?;
-        let published =
-            router.call(topic, message, call.timeout, now).ok_or(BrokerError::NoResponders)?;
+        let Some(published) = router.call(topic, message, call.timeout, now) else {
+            self.shared.requests_unserved.fetch_add(1, Ordering::Relaxed);
+            return Err(BrokerError::NoResponders);
+        };
+        self.shared.requests_sent.fetch_add(1, Ordering::Relaxed);
         self.slow = published.slow.or(self.slow.take());
         Ok(())
     }

@@ -23,8 +23,8 @@ pub struct HistoryDeletion<'a> {
 }
 
 impl Broker {
-    /// Reads messages of a topic, the oldest first. `since` is a position, a time, an age or a
-    /// number of messages; empty for everything. A `limit` of 0 stands for 100 messages.
+    /// Reads messages of a topic, the oldest first. `since` is a position, a time, an age, a number
+    /// of messages or `latest`; empty for everything. A `limit` of 0 stands for 100 messages.
     pub async fn read_history(
         &self,
         auth: &AuthContext,
@@ -70,6 +70,7 @@ impl Broker {
         }
         let since = match since {
             "" => Since::Last(u32::MAX),
+            "latest" => Since::Latest,
             since => Since::parse(since, self.shared.clock.unix_ms()).ok_or_else(|| {
                 let what = "since must be a position, a time, an age or a number of messages";
                 BrokerError::Invalid(what.to_owned())

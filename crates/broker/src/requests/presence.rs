@@ -49,6 +49,8 @@ pub struct UntrackRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verb {
     Track,
+    /// Tracks a presence again after a reconnect, and takes it from no other session.
+    Restore,
     /// Changes only a presence that this session already tracks.
     Update,
 }
@@ -306,7 +308,11 @@ impl BrokerInner {
             let (room, full) = self.presence_room(owner, tracks, limits);
             if room > 0 {
                 let (fitting, rest) = tracks.split_at(room.min(tracks.len()));
-                answers.extend(convert(replicator.track_all(owner, fitting)));
+                answers.extend(convert(if verb == Verb::Restore {
+                    replicator.restore_all(owner, fitting)
+                } else {
+                    replicator.track_all(owner, fitting)
+                }));
                 tracks = rest;
                 continue;
             }

@@ -34,6 +34,8 @@ pub struct PendingSubscribe {
     /// Where the messages of the new topics with history begin. Empty before
     /// `Attachment::confirmed`.
     pub starts: Vec<TopicStart>,
+    /// The accepted topics whose rule has `latest`, also those that the session already had.
+    pub with_latest: Vec<Topic>,
     inactive: InactiveSubscriptions,
     progress: Vec<ProgressTopic>,
     since: Time,
@@ -53,6 +55,7 @@ impl PendingSubscribe {
     pub fn join(&mut self, later: Self) {
         self.results.extend(later.results);
         self.starts.extend(later.starts);
+        self.with_latest.extend(later.with_latest);
         self.inactive.join(later.inactive);
         self.progress.extend(later.progress);
     }
@@ -166,11 +169,13 @@ impl Attachment {
         let joins = new_topics.filter_map(|topic| self.join(topic, &held, has.remove(topic)));
         let joins = joins.collect();
         let progress = valid_topics.iter().filter_map(|it| ProgressTopic::parse(&it.0)).collect();
+        let with_latest = valid_topics.iter().filter(|it| self.shared.router.has_latest(&it.0));
+        let with_latest = with_latest.map(|(topic, _)| topic.clone()).collect();
         // Existing subscriptions are included, so that the reply covers them too.
         let inactive =
             self.shared.router.subscribe(&self.state.mailbox, valid_topics, valid_patterns, joins);
         drop(held);
-        PendingSubscribe { results, starts: Vec::new(), inactive, progress, since }
+        PendingSubscribe { results, starts: Vec::new(), with_latest, inactive, progress, since }
     }
 
     /// Returns `None` if the topic has no history for this client. A client with a matching pattern

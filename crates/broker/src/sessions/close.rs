@@ -16,6 +16,7 @@ use waxwing_runtime::supervise::Task;
 use crate::diagnosis::incidents::short;
 use crate::requests::name_steps::NAMES_AT_ONCE;
 use crate::sessions::decisions::Input;
+use crate::sessions::servers::Server;
 use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::{Attachment, BrokerInner, DisconnectReason, EndedConnection};
 
@@ -44,7 +45,7 @@ impl Drop for Attachment {
         let mut remains = Remains::new(self, subscriptions);
         shared.supervisor.run_in_steps(Task::EndedClient, move || remains.end_some());
         shared.end_page(&self.state);
-        {
+        let server = {
             let mut table = shared.table.lock();
             table.attachments.remove(&self.state.id);
             table.kept_alive.remove(&self.state.id);
@@ -53,24 +54,26 @@ impl Drop for Attachment {
                 table.expiries.remove(&(ends, self.state.id));
             }
             table.count_attached(&self.info, false);
-        }
+            table.servers.remove_attachment(self.state.id)
+        };
         shared.decide(Input::Lost { session: self.session(), attachment: self.state.id });
         let reason = self.state.reason().cloned().unwrap_or(DisconnectReason::Failed);
         let (front, label) = (self.info.front(), reason.label());
         metrics::counter!(names::SESSIONS_CLOSED, "front" => front, "reason" => label).increment(1);
         // A refused client never had a connection that operators could see.
         if self.state.is_welcomed() {
-            self.note_end(reason, &topics);
+            self.note_end(reason, &topics, server.as_deref());
         }
     }
 }
 
 impl Attachment {
-    fn note_end(&self, reason: DisconnectReason, topics: &[Topic]) {
+    fn note_end(&self, reason: DisconnectReason, topics: &[Topic], server: Option<&Server>) {
         let (mailbox, now) = (self.state.mailbox.report(), self.shared.clock.now());
         let topics = topics.iter().map(|topic| short(&topic.to_string()));
         self.shared.authenticator.incidents().end(EndedConnection {
             client: self.requester().name(),
+            server: server.map(|it| it.name.clone()).unwrap_or_default(),
             program: self.info.client.lock().clone(),
             reason,
             lasted: now.since(self.began),

@@ -22,6 +22,7 @@ use crate::lease_sessions::LeaseSessions;
 use crate::sessions::decisions::{AttachmentId, Input, Output, Sessions};
 use crate::sessions::departures::Departures;
 use crate::sessions::late_ends::LateEnds;
+use crate::sessions::servers::Servers;
 use crate::sessions::state::{AttachmentState, ClientInfo};
 use crate::sessions::users::Users;
 use crate::usage::SessionPermit;
@@ -43,6 +44,7 @@ pub(crate) struct Table {
     pub(crate) clients_by_key: ByKey<SessionId>,
     /// The sessions of `clients` by user.
     pub(crate) users: Users,
+    pub(crate) servers: Servers,
     /// One permit per session of an authenticated client. Lingering sessions keep theirs, so that a
     /// client cannot exceed its quota by abandoning sessions.
     pub(crate) session_permits: SplitMap<SessionId, SessionPermit>,
@@ -268,6 +270,7 @@ impl Table {
                     let info = self.clients.remove(session);
                     self.remove_from_indexes(*session, info.as_deref());
                     self.session_permits.remove(session);
+                    self.servers.by_session.remove(session);
                     effects.push(AttachmentEffect::Free(info, self.announced.remove(session)));
                 }
                 Output::Ended { session, .. } => self.http_writers.forget(*session),

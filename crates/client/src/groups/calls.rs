@@ -235,7 +235,7 @@ impl Calls {
             let stream = tokio::select! {
                 biased;
                 _ = is_closed.wait_for(|is_closed| *is_closed) => return,
-                stream = calls.dialer.dial("") => stream,
+                stream = calls.dialer.dial(None, "") => stream,
             };
             let _ = opened.send(stream.map(|it| Arc::clone(current.insert(calls.start(it)))));
         });
@@ -309,7 +309,9 @@ impl Replies {
                         let _ = caller.send(reply);
                     }
                 }
-                ServerEvent::GoAway(_) => spawn(self.clone().replace(stream.address.clone())),
+                ServerEvent::GoAway(away) => {
+                    spawn(self.clone().replace(away.target().cloned(), stream.address.clone()));
+                }
                 _ => {}
             }
         }
@@ -317,12 +319,12 @@ impl Replies {
     }
 
     /// Moves later calls to another node. They use the old stream until then.
-    async fn replace(self, avoid: String) {
+    async fn replace(self, target: Option<String>, avoid: String) {
         let mut attempt = 0;
         while self.outlet.upgrade().is_some_and(|it| !it.callers.lock().has_ended)
             && let Some(calls) = self.calls.upgrade()
         {
-            if let Ok(stream) = calls.dialer.dial(&avoid).await {
+            if let Ok(stream) = calls.dialer.dial(target.as_ref(), &avoid).await {
                 if let Some(current) = calls.current.lock().await.as_mut() {
                     *current = calls.start(stream);
                 }

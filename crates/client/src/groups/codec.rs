@@ -9,9 +9,10 @@ use waxwing_proto::v1::{self, request::Kind};
 /// The id of a request that the stream waits for before it sends another.
 const AWAITED: u64 = 1;
 
-pub(super) fn hello(client: String, overlap: bool) -> BytesMut {
+pub(super) fn hello(client: String, name: String, overlap: bool) -> BytesMut {
     let linger = Some(prost_types::Duration::default());
-    encode(0, Kind::Hello(v1::Hello { client, linger, overlap, ..Default::default() }))
+    let hello = v1::Hello { client, name, linger, overlap, can_move: true, ..Default::default() };
+    encode(0, Kind::Hello(hello))
 }
 
 pub(super) fn bye() -> BytesMut {

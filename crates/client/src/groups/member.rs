@@ -16,6 +16,7 @@ use waxwing_base::types::Time;
 use super::stream::{Dialer, ENDED, FINAL_CODES, Stream, backoff, error};
 use super::{Groups, codec};
 use crate::codec::ServerEvent;
+use crate::session::GoAway;
 use crate::{Client, ClientError, Event, Gap, TopicResult, spawn};
 
 /// Limit of unread events, at which the client stops reading. Credit usually keeps them far fewer.
@@ -228,7 +229,7 @@ impl Groups {
             unfinished: watch::Sender::default(),
             clock,
         };
-        let (joined, results) = task.join("").await?;
+        let (joined, results) = task.join(None, "").await?;
         let current = Arc::new(Mutex::new(None::<Current>));
         let (handling, closer) = (Arc::clone(&current), Arc::clone(&self.closer));
         let (unread, left_over) = oneshot::channel::<mpsc::Receiver<Delivery>>();
@@ -268,11 +269,8 @@ struct Joined {
 
 /// An event of a stream that is not for the application.
 enum Notice {
-    /// With its reason.
-    GoAway(String),
-    Reply {
-        is_ok: bool,
-    },
+    GoAway(GoAway),
+    Reply { is_ok: bool },
 }
 
 /// The task behind a `Member`.
@@ -287,9 +285,13 @@ struct Membership {
 }
 
 impl Membership {
-    async fn join(&self, avoid: &str) -> Result<(Joined, Vec<TopicResult>), ClientError> {
+    async fn join(
+        &self,
+        target: Option<&String>,
+        avoid: &str,
+    ) -> Result<(Joined, Vec<TopicResult>), ClientError> {
         let Group { name, topics, patterns, prefetch } = self.group.clone();
-        let dialed = self.leaving.run_until_cancelled(self.dialer.dial(avoid)).await;
+        let dialed = self.leaving.run_until_cancelled(self.dialer.dial(target, avoid)).await;
         let mut stream = dialed.ok_or(ClientError::Closed)??;
         stream.exchange(codec::join(name, prefetch)).await?;
         let (sender, unfinished) = (stream.sender.downgrade(), self.unfinished.clone());
@@ -311,19 +313,19 @@ impl Membership {
             let (next, reason) =
                 match self.leaving.run_until_cancelled(self.forward(&mut old)).await {
                     None => return self.drain(old).await,
-                    Some(Ok(Some(Notice::GoAway(reason)))) => {
+                    Some(Ok(Some(Notice::GoAway(go_away)))) => {
                         let moved = CancellationToken::new();
                         let rejoin = async {
                             let _moved = moved.clone().drop_guard();
-                            self.rejoin(&address, 0).await
+                            self.rejoin(go_away.target(), &address, 0).await
                         };
                         let (next, is_complete) = tokio::join!(rejoin, self.finish(old, &moved));
-                        (next, is_complete.then_some(reason))
+                        (next, is_complete.then_some(go_away.reason))
                     }
                     Some(Ok(Some(Notice::Reply { .. }))) => continue,
                     Some(end) => {
                         self.report_break(end.err()).await;
-                        (self.rejoin(&address, 1).await, None)
+                        (self.rejoin(None, &address, 1).await, None)
                     }
                 };
             let Some(next) = next else { return };
@@ -347,7 +349,7 @@ impl Membership {
                 }
                 Some(ServerEvent::Gap(gap)) => (Event::Gap(gap), None),
                 Some(ServerEvent::GoAway(go_away)) => {
-                    return Ok(Some(Notice::GoAway(go_away.reason)));
+                    return Ok(Some(Notice::GoAway(go_away)));
                 }
                 Some(ServerEvent::Reply(reply)) => {
                     return Ok(Some(Notice::Reply { is_ok: reply.error.is_none() }));
@@ -406,11 +408,16 @@ impl Membership {
     }
 
     /// A leave interrupts no join that has reached a node, because it may have received messages.
-    async fn rejoin(&self, avoid: &str, mut attempt: u32) -> Option<Joined> {
+    async fn rejoin(
+        &self,
+        target: Option<&String>,
+        avoid: &str,
+        mut attempt: u32,
+    ) -> Option<Joined> {
         let mut last_refusal = None;
         loop {
             self.leaving.run_until_cancelled(tokio::time::sleep(backoff(attempt))).await?;
-            match self.join(avoid).await {
+            match self.join(target, avoid).await {
                 Ok((joined, _)) => return Some(joined),
                 Err(ClientError::Refused(error)) if last_refusal.as_ref() != Some(&error.code) => {
                     let is_final = FINAL_CODES.contains(&error.code.as_str());

@@ -108,6 +108,10 @@ impl Client {
         R: Into<Bytes>,
         E: Display,
     {
+        if serve.topic.contains(['*', '?', '[']) {
+            let message = format!("{} is a pattern, and a service has one topic", serve.topic);
+            return Err(error("invalid", &message, "serve each topic by its name").into());
+        }
         let (topic, limit) = (serve.topic.to_owned(), serve.concurrency);
         let (leaving, ended) = (self.groups.closing.child_token(), CancellationToken::new());
         let running = (self.groups.running.subscribe(), ended.clone().drop_guard());

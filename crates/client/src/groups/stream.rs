@@ -22,6 +22,7 @@ use crate::codec::ServerEvent;
 use crate::connect::{error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::driver::ConnectionInfo;
+use crate::line::{Line, SharedLines};
 use crate::round::{Round, Try};
 use crate::session::Reply;
 use crate::session_stream::SessionStream;
@@ -39,21 +40,29 @@ pub(crate) struct Dialer {
     pub(crate) options: Arc<DialOptions>,
     pub(crate) info: Arc<Mutex<ConnectionInfo>>,
     pub(crate) client: String,
+    pub(crate) name: String,
+    pub(crate) lines: Arc<SharedLines>,
 }
 
 impl Dialer {
-    /// Tries the known addresses: that of the client's session first, and `avoid` last.
-    pub(super) async fn dial(&self, avoid: &str) -> Result<Stream, ClientError> {
+    /// Tries the known addresses: `target` first, then that of the client's session, and `avoid`
+    /// last.
+    pub(super) async fn dial(
+        &self,
+        target: Option<&String>,
+        avoid: &str,
+    ) -> Result<Stream, ClientError> {
         let ConnectionInfo { attached, endpoints, .. } = self.info.lock().clone();
-        let mut addresses =
-            [Vec::from_iter(attached), self.options.addresses.clone(), endpoints].concat();
+        let (first, given) = (target.cloned().into_iter().chain(attached), &self.options.addresses);
+        let mut addresses = Vec::from_iter(first.chain(given.iter().chain(&endpoints).cloned()));
         let mut known = HashSet::new();
         addresses.retain(|address| known.insert(address.clone()));
         addresses.sort_by_key(|address| address == avoid);
         let (clock, mut tries) = (Clock::new(), FuturesUnordered::new());
         let mut round = Round::new(addresses, clock.now());
+        round.prefer(target);
         while !round.is_over() {
-            tries.extend(round.next(clock.now()).map(|next| self.reach(next)));
+            tries.extend(round.next(clock.now()).map(|next| self.reach(next, &endpoints)));
             let ended = tokio::time::timeout(round.next_at.since(clock.now()), tries.next());
             let Ok(Some((tried, reached))) = ended.await else { continue };
             let (reason, has_answer) = match reached {
@@ -71,20 +80,28 @@ impl Dialer {
         Err(ClientError::Unreachable { tried: round.take_failures() })
     }
 
-    async fn reach(&self, to: Try) -> (Try, Result<Stream, Status>) {
+    /// Streams share a connection only to an address that exactly one node advertises. Any other one
+    /// may be a proxy, which can lead each stream to another node.
+    async fn reach(&self, to: Try, endpoints: &[String]) -> (Try, Result<Stream, Status>) {
         let (sender, frames) = mpsc::channel(QUEUE_MAX);
         let source = Source { frames, is_done: false };
-        let stream =
-            SessionStream::reach(&to, &self.options, source, None).await.map(|(reader, _)| {
-                let (address, node, events) = (to.address.clone(), String::new(), VecDeque::new());
-                Stream { address, node, sender, reader: Box::new(reader), events }
-            });
+        let opening = async {
+            let line = if endpoints.iter().filter(|it| **it == to.address).count() == 1 {
+                self.lines.get(&to, &self.options)?
+            } else {
+                Arc::new(Line::new(&to, &self.options, None)?)
+            };
+            let reader = Box::new(SessionStream::reach(&to, &self.options, source, line).await?);
+            let (address, node, events) = (to.address.clone(), String::new(), VecDeque::new());
+            Ok(Stream { address, node, sender, reader, events })
+        };
+        let stream = opening.await;
         (to, stream)
     }
 
     /// A draining node refuses `overlap`.
     async fn greet(&self, stream: &mut Stream, overlap: bool) -> Result<(), String> {
-        let _ = stream.sender.try_send(hello(self.client.clone(), overlap));
+        let _ = stream.sender.try_send(hello(self.client.clone(), self.name.clone(), overlap));
         stream.node = match stream.next().await? {
             Some(ServerEvent::Welcome(welcome)) => welcome.node,
             Some(ServerEvent::Reply(Reply { error: Some(error), .. })) => {

@@ -36,6 +36,8 @@ pub struct Subscription {
     pub(super) feed: Feed,
     /// The rest of the current batch.
     messages: VecDeque<OwnedMessage>,
+    /// The topics whose latest value went to an earlier handle.
+    lacking_latest: Vec<String>,
 }
 
 impl Connection {
@@ -83,9 +85,11 @@ impl SubscribeBuilder {
         let inbox = Arc::new(Inbox::new(topics, connection.inbox_bytes));
         let feed = Feed::new(inbox.clone(), connection.client.queries());
         let (id, reply) = connection.router.lock().subscribe(inbox, patterns);
-        let subscription = Subscription { connection, id, feed, messages: VecDeque::new() };
+        let (messages, lacking_latest) = Default::default();
+        let mut subscription = Subscription { connection, id, feed, messages, lacking_latest };
         for result in reply.await.map_err(|_| Error::closed())?? {
             result.error.map_or(Ok(()), Err)?;
+            subscription.lacking_latest.extend(result.lacks_latest.then_some(result.topic));
         }
         Ok((subscription, since))
     }
@@ -108,13 +112,16 @@ impl IntoFuture for SubscribeBuilder {
 impl Subscription {
     /// Reads the first page of history. A number or an age would select other messages later.
     pub(super) async fn begin(&mut self, since: &str) -> Result<(), Error> {
-        if since.is_empty() {
+        let lacking = std::mem::take(&mut self.lacking_latest);
+        let (topics, since) = if since.is_empty() {
             self.feed.begin();
-            return Ok(());
-        }
+            (&lacking, "latest")
+        } else {
+            (&self.feed.inbox.topics, since)
+        };
         let client = &self.connection.client;
         let read = |topic: &String| client.queries().history(topic.clone(), since.to_owned());
-        for page in try_join_all(self.feed.inbox.topics.iter().map(read)).await? {
+        for page in try_join_all(topics.iter().map(read)).await? {
             self.feed.begin_with(since, page);
         }
         Ok(())

@@ -4,7 +4,8 @@
 //! After each welcome, the client restores all presences and watches. In a resumed session it sends
 //! an *update* for each presence. The update fails if another session has taken the presence over,
 //! so the client does not take it back. If the node does not list the presence, the client tracks
-//! it. The client numbers all revisions in ascending order, so nodes recognize repeated requests.
+//! it with `restores`, which takes it from no other session either. The client numbers all revisions
+//! in ascending order, so nodes recognize repeated requests.
 //!
 //! The client restores what a node has accepted, and then repeats the pending calls. Replies arrive
 //! in the order of their requests.
@@ -250,7 +251,7 @@ impl Presences {
             let id = next_id(ids);
             let purpose = Purpose::Restore { tracked: tracked.clone(), update: resumed };
             self.sent.insert(id, Sent { to, purpose });
-            requests.push(tracked.request(id, resumed));
+            requests.push(tracked.request(id, resumed, !resumed));
         }
         self.watches_after = (resumed && !requests.is_empty()).then_some(*ids);
         for (_, untrack) in self.untracked.iter().rev() {
@@ -335,7 +336,7 @@ impl Presences {
                 }
                 if update && error.code == "not_tracked" {
                     let id = next_id(ids);
-                    let request = tracked.request(id, false);
+                    let request = tracked.request(id, false, true);
                     let purpose = Purpose::Restore { tracked, update: false };
                     self.sent.insert(id, Sent { to, purpose });
                     return PresenceAnswered::Send(request);
@@ -451,15 +452,15 @@ impl Tracked {
         Name::of(&self.track.topic, &self.track.key, &self.track.id)
     }
 
-    fn request(&self, id: u64, update: bool) -> Request {
-        Request::Track { id, update, track: self.track.clone(), revision: self.revision }
+    fn request(&self, id: u64, update: bool, restores: bool) -> Request {
+        Request::Track { id, update, restores, track: self.track.clone(), revision: self.revision }
     }
 }
 
 impl Operation {
     fn request(&self, id: u64) -> Request {
         match self {
-            Self::Track { update, tracked } => tracked.request(id, *update),
+            Self::Track { update, tracked } => tracked.request(id, *update, false),
             Self::Untrack(untrack) => Request::Untrack { id, untrack: untrack.clone() },
             Self::Watch { topic, counts_only } => {
                 Request::Watch { id, topic: topic.clone(), counts_only: *counts_only }

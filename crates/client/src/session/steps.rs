@@ -80,6 +80,8 @@ impl Session {
             id: hello,
             token: self.token.clone(),
             client: self.settings.client.clone(),
+            name: self.settings.name.clone(),
+            can_move: true,
             linger: self.settings.linger,
             epoch: self.epoch,
             overlap: self.current.is_some(),
@@ -235,8 +237,9 @@ impl Session {
             if !go_away.endpoints.is_empty() {
                 self.endpoints.clone_from(&go_away.endpoints);
             }
-            self.go_away = Some(go_away);
-            self.dial = Some(Dial::new(self.next_addresses()));
+            let mut dial = Dial::new(self.next_addresses());
+            dial.round.prefer(go_away.target());
+            (self.go_away, self.dial) = (Some(go_away), Some(dial));
         }
     }
 

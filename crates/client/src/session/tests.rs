@@ -20,6 +20,7 @@ struct Script {
 impl Script {
     fn new(addresses: &[&str]) -> Self {
         let settings = Settings {
+            name: String::new(),
             addresses: addresses.iter().map(|address| (*address).to_owned()).collect(),
             client: "test".to_owned(),
             linger: None,
@@ -78,8 +79,9 @@ fn describe(output: &Output) -> String {
             Request::Unsubscribe { id, topics, .. } => {
                 format!("{} unsubscribe #{id} {topics:?}", attachment.0)
             }
-            Request::Track { id, update, track, revision } => {
-                let verb = if *update { "update" } else { "track" };
+            Request::Track { id, update, restores, track, revision } => {
+                let other = if *restores { "restore" } else { "track" };
+                let verb = if *update { "update" } else { other };
                 format!("{} {verb} #{id} {}/{} r{revision}", attachment.0, track.topic, track.key)
             }
             Request::Untrack { id, untrack } => {

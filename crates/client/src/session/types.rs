@@ -20,6 +20,7 @@ pub(crate) type CallId = u64;
 pub(crate) struct Settings {
     pub(crate) addresses: Vec<String>,
     pub(crate) client: String,
+    pub(crate) name: String,
     pub(crate) linger: Option<Duration>,
 }
 
@@ -82,6 +83,13 @@ pub(crate) struct GoAway {
     pub(crate) endpoints: Vec<String>,
 }
 
+impl GoAway {
+    /// The node that has room, if an operator spreads the clients.
+    pub(crate) fn target(&self) -> Option<&String> {
+        self.endpoints.first().filter(|_| self.reason == "rebalance")
+    }
+}
+
 /// A request to the node. Publishes have their own queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
@@ -89,6 +97,8 @@ pub(crate) enum Request {
         id: u64,
         token: TokenBytes,
         client: String,
+        name: String,
+        can_move: bool,
         linger: Option<Duration>,
         epoch: u64,
         overlap: bool,
@@ -109,6 +119,8 @@ pub(crate) enum Request {
     Track {
         id: u64,
         update: bool,
+        /// The track takes no presence from another session.
+        restores: bool,
         track: Arc<Track>,
         revision: u64,
     },

@@ -103,6 +103,7 @@ fn name(request: &SessionRequest) -> &'static str {
         SessionRequest::Bye { .. } => "bye",
         SessionRequest::Track(waxwing_broker::Verb::Track, _) => "track",
         SessionRequest::Track(waxwing_broker::Verb::Update, _) => "update",
+        SessionRequest::Track(waxwing_broker::Verb::Restore, _) => "restore",
         SessionRequest::Untrack(_) => "untrack",
         SessionRequest::Watch { .. } => "watch",
         SessionRequest::Unwatch { .. } => "unwatch",

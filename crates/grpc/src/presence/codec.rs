@@ -11,7 +11,7 @@ use waxwing_replicator::{Listed, Page, Update, UpdateKind};
 use super::super::codec::duration;
 
 pub(crate) fn track(request: v1::TrackRequest) -> TrackRequest {
-    let v1::TrackRequest { topic, key, id, meta, revision } = request;
+    let v1::TrackRequest { topic, key, id, meta, revision, restores: _ } = request;
     TrackRequest { topic, key, id, meta, revision }
 }
 

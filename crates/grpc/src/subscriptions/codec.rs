@@ -1,9 +1,10 @@
 //! Converts subscribes and unsubscribes, and their replies.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 use v1::event::Kind as EventKind;
+use waxwing_base::types::Topic;
 use waxwing_broker::{BrokerError, PendingSubscribe};
 use waxwing_proto::v1;
 use waxwing_router::{Confirmed, TopicStart};
@@ -50,7 +51,7 @@ pub(crate) fn subscribed(
     let has_failed = pending.results.iter().any(Result::is_err);
     let mut events = Vec::new();
     if id != 0 || has_failed || pending.starts.iter().any(is_incomplete) {
-        let topics = topic_results(names, &pending.results, &pending.starts, Some(confirmed));
+        let topics = subscribe_results(names, pending, confirmed);
         events.push(EventKind::Reply(v1::Reply { topics, ..reply(id) }));
     }
     if reconnected {
@@ -64,8 +65,23 @@ pub(crate) fn subscribed(
 
 /// The first event of a stream that only receives messages.
 pub(crate) fn listening(names: &Names, pending: &PendingSubscribe, confirmed: &Confirmed) -> Bytes {
-    let topics = topic_results(names, &pending.results, &pending.starts, Some(confirmed));
+    let topics = subscribe_results(names, pending, confirmed);
     frame(vec![EventKind::Reply(v1::Reply { topics, ..reply(0) })])
+}
+
+fn subscribe_results(
+    names: &Names,
+    pending: &PendingSubscribe,
+    confirmed: &Confirmed,
+) -> Vec<v1::TopicResult> {
+    let mut results = topic_results(names, &pending.results, &pending.starts, Some(confirmed));
+    if !pending.with_latest.is_empty() {
+        let with_latest: HashSet<_> = pending.with_latest.iter().map(Topic::as_str).collect();
+        for result in results.iter_mut().take(names.topics.len()) {
+            result.latest = with_latest.contains(&Some(&result.topic));
+        }
+    }
+    results
 }
 
 /// The results in the order of the names. `confirmed` is `None` for an unsubscribe.

@@ -182,6 +182,7 @@ pub(super) fn to_part(part: &LogPart) -> pb::LogPart {
         is_old: part.is_old,
         highest: part.items.highest.0,
         keys: part.items.keys.iter().map(to_key).collect(),
+        unlisted_upto: part.items.unlisted_upto,
         node: batches.first().map(|batch| batch.origin().to_string()).unwrap_or_default(),
     }
 }
@@ -207,6 +208,7 @@ pub(super) fn parse_part(part: pb::LogPart, hasher: &TopicHasher) -> Result<LogP
             is_value_lost: part.is_value_lost,
             highest: Stamp(part.highest),
             keys: part.keys.iter().filter_map(|key| parse_key(key, start)).collect(),
+            unlisted_upto: part.unlisted_upto,
         },
         is_newer: part.is_newer,
         is_old: part.is_old,

@@ -155,6 +155,7 @@ mod samples {
             generation,
             upto: 12,
             items: TopicItems {
+                unlisted_upto: 0,
                 batches,
                 floor: 2,
                 more: true,

@@ -67,7 +67,8 @@ impl Node {
             let head = Head { topic: topic(), first, count: 1, time_ms, exclude: None, ticket: 0 };
             Batch::local(head, batch(1, 1).messages().into_owned(), service.origin.clone())
         };
-        let (kept, now) = (KeptPublish { keep: STORED, user: None }, service.clock.now());
+        let (kept, now) =
+            (KeptPublish { keep: STORED, user: None, keeps_order: false }, service.clock.now());
         let (number, _) =
             service.registry.publish_kept(&topic(), 1, now, kept, Default::default, make).await;
         service.on_appended(false, true);

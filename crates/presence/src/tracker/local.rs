@@ -32,6 +32,34 @@ impl Tracker {
         unix_ms: u64,
         diff: &mut Diff,
     ) -> Result<Tracked, TrackError> {
+        self.track_unless(owner, track, (now, unix_ms), diff, |_, _| false)
+    }
+
+    /// Like `track`, for a presence that the session had before it lost its connection. If another
+    /// session has the presence, this one waits for it.
+    pub fn restore(
+        &mut self,
+        owner: &Owner,
+        track: &Track,
+        now: Time,
+        unix_ms: u64,
+        diff: &mut Diff,
+    ) -> Result<Tracked, TrackError> {
+        let is_taken = |tracker: &Self, presence| {
+            tracker.holder(presence).is_some_and(|holder| holder != owner.session)
+        };
+        self.track_unless(owner, track, (now, unix_ms), diff, is_taken)
+    }
+
+    /// Tracks the presence, or lets the session wait for it if it `is_taken`.
+    fn track_unless(
+        &mut self,
+        owner: &Owner,
+        track: &Track,
+        (now, unix_ms): (Time, u64),
+        diff: &mut Diff,
+        is_taken: impl FnOnce(&Self, PresenceId) -> bool,
+    ) -> Result<Tracked, TrackError> {
         let default_id;
         let id = if let Some(id) = &track.id {
             &**id
@@ -63,6 +91,13 @@ impl Tracker {
         };
         let found = self.set.find(&track.topic, &track.key, id);
         let before = found.and_then(|presence| self.view(presence));
+        if let (Some(presence), Some(listed)) = (found, &before) {
+            if is_taken(self, presence) {
+                self.stand_by(presence, Claim::new(&fields).map_err(TrackError::BadKey)?);
+                return Ok(Tracked { reference: listed.reference(), outcome: Outcome::Unchanged });
+            }
+            self.end_standby(presence, owner.session);
+        }
         let (claim, mut outcome) = match found {
             None => (Some(fields), Outcome::Joined),
             Some(presence) => self.next_claim(presence, track.revision, again, fields)?,
@@ -89,13 +124,13 @@ impl Tracker {
     }
 
     /// Stamp of a request. The operation that carries it out is number `next` from now on.
-    fn request_stamp(&self, epoch: u64, next: u64) -> RequestStamp {
+    pub(super) fn request_stamp(&self, epoch: u64, next: u64) -> RequestStamp {
         RequestStamp { epoch, counter: self.replicas[self.me].counter + next }
     }
 
     /// How a session claims a presence that has claims. `again` means that the session had
     /// untracked it. Returns no fields if the session needs no new claim.
-    fn next_claim<'a>(
+    pub(super) fn next_claim<'a>(
         &'a self,
         presence: PresenceId,
         revision: u64,
@@ -177,7 +212,11 @@ impl Tracker {
         let winner = winner.filter(|(_, slot)| slot.claim.session() != NO_SESSION);
         let (_, winner) = winner.ok_or(TrackError::NotTracked)?;
         if winner.claim.session() != owner.session {
-            return Err(TrackError::NotOwner);
+            if !self.may_stand_by(presence, owner.session) {
+                return Err(TrackError::NotOwner);
+            }
+            let since_ms = winner.claim.since_ms();
+            return self.restore(owner, track, now, since_ms, diff);
         }
         let (requested, presence) = (winner.claim.requested(), self.hash_of(presence));
         let known = self.sessions.get(owner.session);
@@ -198,6 +237,7 @@ impl Tracker {
         let default_id = session.text();
         let id = untrack.id.as_deref().unwrap_or(&default_id);
         let found = self.set.find(&untrack.topic, &untrack.key, id);
+        found.into_iter().for_each(|presence| self.end_standby(presence, session));
         if let Some(presence) = found.filter(|_| !self.work.is_empty()) {
             self.adopt_now(presence, session, now);
         }
@@ -310,6 +350,7 @@ impl Tracker {
         known.epoch = epoch;
         known.expires = None;
         known.state = SessionState::Moved { since: now };
+        known.standby.clear();
         if known.holds == 0 {
             self.sessions.remove(session);
         } else {
@@ -332,6 +373,7 @@ impl Tracker {
             return;
         }
         known.state = SessionState::Ended;
+        known.standby.clear();
         self.work.push_back(Work::End { session });
         self.proceed_with(TURN / SHARDS, now, diff);
     }
@@ -375,9 +417,9 @@ impl Tracker {
         }
     }
 
-    /// Number of presences in this shard that the session has on this node.
+    /// Number of presences in this shard that the session has on this node, or waits for.
     pub fn tracked_by(&self, session: SessionId) -> usize {
-        self.sessions.get(session).map_or(0, |session| session.holds)
+        self.sessions.get(session).map_or(0, |session| session.holds + session.standby.len())
     }
 
     /// Time when a claim of a moved session ends.

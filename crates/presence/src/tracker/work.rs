@@ -235,7 +235,7 @@ impl Tracker {
                 self.work.push_back(Work::End { session });
             }
             (None, SessionState::Attached { since }) => {
-                if known.holds == 0 && now.since(since) >= IDLE_KEPT {
+                if known.holds == 0 && known.standby.is_empty() && now.since(since) >= IDLE_KEPT {
                     self.sessions.remove(session);
                 }
             }

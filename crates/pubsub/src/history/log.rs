@@ -12,14 +12,17 @@
 //!   last messages are deleted, an item without content takes their place too.
 //! - **Deletions** are items too, so a copy carries them out in their place.
 //! - **Changes of many topics** happen in slices (`passes`).
+//! - **Idempotency keys** outlast their evicted messages (`evicted_keys`).
 //! - **Latest values** stay until a later message supersedes them (`latest`).
 //!
 //! Invariant: above the floor that `read` returns, no message of the topic is missing, apart from
 //! deleted ones.
 
 mod deletions;
+mod evicted_keys;
 mod eviction;
 mod journal;
+mod keys;
 mod latest;
 mod passes;
 mod read;
@@ -39,8 +42,10 @@ use waxwing_base::slices::{SLICE, drop_table};
 use waxwing_base::types::{Namespace, Time, Topic};
 
 pub use self::deletions::DeletedCount;
+use self::evicted_keys::EvictedKeys;
 use self::journal::Journal;
 pub use self::journal::LogChanges;
+pub use self::keys::TopicKeys;
 use self::passes::Pass;
 use self::sizes::Sizes;
 pub(super) use self::sizes::{Rank, Size};
@@ -72,6 +77,11 @@ impl LogLimits {
     /// The memory that items without messages may use.
     pub(super) fn for_traces(self) -> u64 {
         (self.bytes / 2).min(self.memory / 4)
+    }
+
+    /// The memory that the keys of one log's evicted messages may use.
+    fn for_keys(self) -> u64 {
+        self.for_traces() / 2
     }
 }
 
@@ -112,6 +122,7 @@ pub struct Log {
     /// Number of topics in `quiet`, for each namespace that has any.
     quiet_counts: HashMap<Namespace, usize, RandomState>,
     sizes: Sizes,
+    evicted_keys: EvictedKeys,
     /// The topics, by the time when to look for old messages, and by their ids.
     due: BTreeMap<(Time, u64), Topic>,
     /// For topics without an item.
@@ -147,7 +158,7 @@ impl Drop for Log {
         let sizes = std::mem::replace(&mut self.sizes, Sizes::new(LogLimits::NONE));
         let items = (take(&mut self.batches), take(&mut self.traces), take(&mut self.journal));
         let topics = (take(&mut self.topics), take(&mut self.quiet), take(&mut self.due), sizes);
-        drop_table(len, (items, topics));
+        drop_table(len, (items, topics, take(&mut self.evicted_keys)));
     }
 }
 
@@ -169,6 +180,7 @@ impl Log {
             quiet: SplitMap::default(),
             quiet_counts: HashMap::default(),
             sizes: Sizes::new(LogLimits::NONE),
+            evicted_keys: EvictedKeys::default(),
             due: BTreeMap::new(),
             floor: Floor::default(),
             unsure: 0,
@@ -197,7 +209,7 @@ impl Log {
     pub fn usage(&self) -> Usage {
         let (bytes, topics) = (self.sizes.total().bytes, self.topics.len() as u64 * TOPIC_MEMORY);
         let items = self.batches.len() as u64 * BATCH_MEMORY + self.traces() * TRACE_MEMORY;
-        Usage { bytes, memory: bytes + topics + items }
+        Usage { bytes, memory: bytes + topics + items + self.evicted_keys.memory() }
     }
 
     pub fn start(&self) -> Start {
@@ -260,6 +272,9 @@ impl Log {
         {
             self.batches.remove(&oldest.last);
             self.journal.note(oldest.last);
+            if log.keeps_keys() {
+                self.evicted_keys.add(&oldest, self.sizes.limits().for_keys());
+            }
         }
         log.schedule(&topic, &mut self.due);
         self.sizes.update(&topic, log);
@@ -368,7 +383,8 @@ impl Log {
     /// Evicts what is too old. Handles a limited number of items, and returns whether there are
     /// more.
     pub fn expire(&mut self, now: Time) -> bool {
-        (0..SLICE).all(|_| self.evict_old(now) || self.forget_old_trace(now) || self.make_room())
+        let step = |_| self.evict_old(now) || self.forget_old_trace(now) || self.make_room();
+        (0..SLICE).all(step) | self.evicted_keys.expire(now)
     }
 
     /// Takes the same time for all logs.
@@ -548,8 +564,10 @@ pub struct TopicItems {
     /// The highest stamp of the topic that the log knows. The message may be deleted, or in another
     /// log.
     pub highest: Stamp,
-    /// Of the last batches before `batches`.
+    /// Of the last messages before `batches`.
     pub keys: Vec<KeyUse>,
+    /// `keys` lacks those of the messages up to this number. `Log::keys_after` has them.
+    pub unlisted_upto: u64,
 }
 
 /// The topics with `latest` in a part of a log.

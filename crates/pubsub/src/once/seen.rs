@@ -3,7 +3,7 @@
 //! Invariant: at the limit, the largest group loses its oldest keys. A group has the keys of a
 //! namespace's backends, of its users, or of its outbox.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use foldhash::fast::RandomState;
 use waxwing_base::shrink::shrink_map;
@@ -18,6 +18,8 @@ const KEPT_MS: u64 = WINDOW_MS + 60_000;
 const RECEIPTS_MAX: usize = 64;
 /// Keys that are evicted together, because the search for the largest group visits all groups.
 const EVICTED_AT_ONCE: usize = 256;
+/// `SeenKeys::repeated` has at most one entry for so many keys of the limit.
+const REPEATED_SHARE: usize = 16;
 
 /// Up to which numbers the messages of a start survive its end.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -29,6 +31,9 @@ pub struct Durability {
 }
 
 impl Durability {
+    /// Of a deleted message, which no repeat may replace.
+    pub const DELETED: Self = Self { copied: u64::MAX, stored: Some(u64::MAX) };
+
     /// `store` is the setting of the message's topic.
     pub fn covers(self, number: u64, store: bool) -> bool {
         number <= self.copied && (!store || self.stored.is_none_or(|stored| number <= stored))
@@ -60,6 +65,10 @@ pub struct SeenKeys {
     deleted_ids: HashMap<(Start, u64), KeyUse, RandomState>,
     /// Delivered batches that a kill can still lose, each with the setting `store` of its topic.
     receipts: HashMap<Topic, VecDeque<(KeyUse, bool)>>,
+    /// The batches that have the same key as another one, by their ids. `groups` has only one of
+    /// them.
+    repeated: HashMap<Topic, BTreeMap<(Start, u64), KeyUse>, RandomState>,
+    repeated_len: usize,
 }
 
 #[derive(Debug, Default)]
@@ -94,8 +103,7 @@ impl SeenKeys {
         if let Some((used, _)) = self.deleted.get(&key)
             && used.time_ms.abs_diff(time_ms) < WINDOW_MS
         {
-            let durability = Durability { copied: u64::MAX, stored: Some(u64::MAX) };
-            return Some(SeenKey { used: *used, durability, is_lost: false });
+            return Some(SeenKey { used: *used, durability: Durability::DELETED, is_lost: false });
         }
         let used = *self.groups.get(&(namespace.clone(), key.kind()))?.uses.get(&key)?;
         let StartState { durability, has_ended, .. } =
@@ -129,12 +137,33 @@ impl SeenKeys {
         seen
     }
 
-    /// Like `insert`, for a batch in a log. It replaces only a lost one.
-    pub fn learn(&mut self, namespace: &Namespace, used: KeyUse, now_ms: u64) {
-        let is_valid = now_ms.saturating_sub(used.time_ms) < WINDOW_MS;
-        if is_valid && self.get(namespace, used.key, now_ms).is_none_or(|seen| seen.is_lost) {
+    /// Like `insert`, for a batch in a log. It replaces only a lost one. Returns the batch that this
+    /// node knew before.
+    pub fn learn(&mut self, namespace: &Namespace, used: KeyUse, now_ms: u64) -> Option<KeyUse> {
+        if now_ms.saturating_sub(used.time_ms) >= WINDOW_MS {
+            return None;
+        }
+        let seen = self.get(namespace, used.key, now_ms);
+        if seen.is_none_or(|seen| seen.is_lost) {
             self.insert(namespace, used);
         }
+        seen.map(|seen| seen.used)
+    }
+
+    /// Notes two batches of the topic that have the same key.
+    pub(crate) fn add_repeated(&mut self, topic: &Topic, uses: [KeyUse; 2]) {
+        if self.limit.is_none_or(|limit| self.repeated_len < limit / REPEATED_SHARE) {
+            let known = self.repeated.entry(topic.clone()).or_default();
+            for used in uses {
+                self.repeated_len +=
+                    usize::from(known.insert((used.start, used.first), used).is_none());
+            }
+        }
+    }
+
+    /// The batches of the topic that have the same key as another one.
+    pub fn repeated(&self, topic: &Topic) -> impl Iterator<Item = KeyUse> {
+        self.repeated.get(topic).into_iter().flat_map(|known| known.values().copied())
     }
 
     /// The message is deleted, so no repeat is published.
@@ -185,6 +214,12 @@ impl SeenKeys {
             !receipts.is_empty()
         });
         shrink_map(&mut self.receipts);
+        self.repeated.retain(|_, known| {
+            known.retain(|_, used| !is_old(used.time_ms));
+            !known.is_empty()
+        });
+        self.repeated_len = self.repeated.values().map(BTreeMap::len).sum();
+        shrink_map(&mut self.repeated);
     }
 
     pub fn set_durability(&mut self, start: Start, durability: Durability) {

@@ -28,6 +28,9 @@ pub struct KeptPublish {
     pub keep: Keep,
     /// The user who publishes, if a token names one.
     pub user: Option<Arc<str>>,
+    /// A repeat is published again even if another node's first message is safe. A subscriber who
+    /// lacks that message would otherwise receive it after the publisher's next ones.
+    pub keeps_order: bool,
 }
 
 impl Registry {
@@ -67,7 +70,7 @@ impl Registry {
         &self,
         count: u32,
         now: Time,
-        KeptPublish { keep, user }: KeptPublish,
+        KeptPublish { keep, user, .. }: KeptPublish,
         choose: impl FnOnce() -> SmallVec<Arc<Mailbox>, 8>,
         make: impl FnOnce(u64) -> Batch,
     ) -> (Arc<Batch>, Delivery) {

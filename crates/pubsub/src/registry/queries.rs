@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use waxwing_base::types::{Namespace, Pattern, Topic};
 
 use super::Registry;
@@ -12,8 +13,19 @@ use crate::pattern::{literal_start, matches_topic};
 /// Work that `names` does before it yields: bytes of names times bytes of the glob.
 const WORK_MAX: usize = 64 << 10;
 
+/// How often `names` yields for one page.
+const TURNS_MAX: usize = 64;
+
 /// Number of topics that `names` reads under one lock. Subscribers wait for that lock.
 const NAMES_AT_ONCE: usize = 1_000;
+
+/// A part of the topics that have subscribers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct NamesPage {
+    pub names: Vec<Bytes>,
+    /// Requests the following page. Empty after the last one.
+    pub next: Bytes,
+}
 
 /// Current numbers, and totals since the start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -63,48 +75,54 @@ impl Registry {
         *bytes.select_nth_unstable(2).1
     }
 
-    /// Appends topics of a namespace with local subscribers to `names`, in no particular order.
-    /// Appended names match `glob` and have at most `bytes_max` bytes together.
+    /// The next topics of a namespace that have local subscribers and match `glob`, in no particular
+    /// order. `cursor` is `NamesPage::next` of the previous page, and empty for the first one.
     ///
-    /// The scan reads only topics of this namespace that start as `glob` does, and yields to other
-    /// tasks. If it is cancelled, `names` keeps what it has found.
+    /// A page ends after about `bytes_max` bytes, or after a limited amount of work. The scan reads
+    /// only topics of this namespace that start as `glob` does, and yields to other tasks.
     pub async fn names(
         &self,
         namespace: &Namespace,
         glob: Option<&[u8]>,
+        cursor: &[u8],
         bytes_max: usize,
-        names: &mut Vec<Box<[u8]>>,
-    ) {
+    ) -> NamesPage {
         let prefix = glob.map(literal_start).unwrap_or_default();
-        let (mut bytes, mut work) = (0, 0);
-        for part in 0..PARTS {
-            let mut after: Option<Topic> = None;
+        let (mut names, mut bytes, mut work, mut turns) = (Vec::new(), 0, 0, 0);
+        // The cursor is a part, and the last name that was read of it.
+        let first = cursor.first().map_or(0, |part| usize::from(*part));
+        let mut after: Option<Box<[u8]>> = cursor.get(1..).map(Box::from);
+        for part in first..PARTS {
             loop {
-                let last = after.as_ref().map(Topic::name);
-                let topics =
-                    self.namespace_topics.list(namespace, part, &prefix, last, NAMES_AT_ONCE);
-                for topic in &topics {
-                    let name = topic.name();
+                let last = after.take();
+                let topics = self.namespace_topics.list(
+                    namespace,
+                    part,
+                    &prefix,
+                    last.as_deref(),
+                    NAMES_AT_ONCE,
+                );
+                for name in topics.iter().map(Topic::name) {
+                    if glob.is_none_or(|glob| matches_topic(glob, name)) {
+                        bytes += name.len();
+                        names.push(Bytes::copy_from_slice(name));
+                    }
                     work += 64 + (name.len() + 1) * glob.map_or(0, <[u8]>::len);
                     if work > WORK_MAX {
-                        work = 0;
+                        (work, turns) = (0, turns + 1);
                         tokio::task::yield_now().await;
                     }
-                    if glob.is_some_and(|glob| !matches_topic(glob, name)) {
-                        continue;
+                    if bytes >= bytes_max || turns == TURNS_MAX {
+                        return NamesPage { names, next: [&[part as u8], name].concat().into() };
                     }
-                    if bytes + name.len() > bytes_max {
-                        return;
-                    }
-                    bytes += name.len();
-                    names.push(name.into());
                 }
                 if topics.len() < NAMES_AT_ONCE {
                     break;
                 }
-                after = topics.last().cloned();
+                after = topics.last().map(|topic| topic.name().into());
             }
         }
+        NamesPage { names, next: Bytes::new() }
     }
 
     /// Patterns of the namespace with local subscribers, in order. Returns at most `limit` patterns

@@ -69,6 +69,9 @@ impl Registry {
         let earlier = seen.filter(|seen| {
             seen.used.repeats(&used) && !injected_bugs::is(InjectedBug::KeyStaysAtOrigin)
         });
+        if let Some(earlier) = earlier.filter(|_| batch.start().is_some()) {
+            keys.add_repeated(topic, [earlier.used, used]);
+        }
         if is_next && has_receipt(used, store) {
             self.has_receipts.store(true, Ordering::Relaxed);
             keys.add_receipt(topic, used, store);
@@ -119,7 +122,12 @@ impl Registry {
         if !uses.is_empty() {
             let (position, mut keys) = (self.position(topic), self.keys());
             let arrived = uses.iter().filter(|used| position.get(used.start) >= Some(used.first));
-            arrived.for_each(|used| keys.learn(topic.namespace(), *used, now_ms));
+            for used in arrived {
+                let seen = keys.learn(topic.namespace(), *used, now_ms);
+                if let Some(other) = seen.filter(|other| other.repeats(used)) {
+                    keys.add_repeated(topic, [other, *used]);
+                }
+            }
         }
     }
 

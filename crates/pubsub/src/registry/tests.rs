@@ -248,7 +248,7 @@ fn copies_and_gaps(mailbox: &Mailbox) -> usize {
 }
 
 #[tokio::test]
-async fn names_lists_one_namespace_up_to_limit() {
+async fn names_lists_one_namespace_in_pages() {
     let registry = Registry::default();
     let (one, other) = (mailbox(1), Namespace::parse("other").unwrap());
     let other_topic = hasher().topic(&other, "theirs", 100).unwrap();
@@ -257,15 +257,19 @@ async fn names_lists_one_namespace_up_to_limit() {
         registry.subscribe(&mailbox(2), &topic);
     }
     let names = async |namespace: &Namespace, glob: Option<&[u8]>, most| {
-        let mut names = Vec::new();
-        registry.names(namespace, glob, most, &mut names).await;
-        names.len()
+        let (mut page, mut names) = (registry.names(namespace, glob, &[], most).await, 0);
+        while !page.next.is_empty() {
+            assert!(page.names.concat().len() <= most);
+            names += page.names.len();
+            page = registry.names(namespace, glob, &page.next, most).await;
+        }
+        names + page.names.len()
     };
     let own = Namespace::default();
     assert_eq!(names(&own, None, 100).await, 3);
     assert_eq!(names(&own, Some(b"a*"), 100).await, 2);
     assert_eq!(names(&own, Some(b"*b"), 100).await, 2);
-    assert_eq!(names(&own, None, 4).await, 2);
+    assert_eq!(names(&own, None, 2).await, 3);
     assert_eq!(names(&own.sharded(), None, 100).await, 0);
     assert_eq!(names(&other, None, 100).await, 1);
     for id in [1, 1, 2] {
@@ -283,9 +287,8 @@ async fn names_yields_during_long_scan() {
     for i in 0..2_000 {
         registry.subscribe(&one, &topic(&format!("t{i}")));
     }
-    let mut names = Vec::new();
     let namespace = Namespace::default();
-    let scan = registry.names(&namespace, Some(b"*[ab]"), 1 << 20, &mut names);
+    let scan = registry.names(&namespace, Some(b"*[ab]"), &[], 1 << 20);
     let mut polls = 0;
     let mut scan = std::pin::pin!(scan);
     std::future::poll_fn(|cx| {

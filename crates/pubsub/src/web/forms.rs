@@ -348,7 +348,7 @@ pub fn put_event(out: &mut Vec<u8>, event: &str, payload: &[u8], position: Optio
 }
 
 /// The event name in encoded fields, as `Span::fields` has them.
-pub(crate) fn event_of(fields: &[u8]) -> &str {
+pub fn event_of(fields: &[u8]) -> &str {
     let event = Fields::new(fields, 0..fields.len()).next_bytes(4);
     event.and_then(|event| std::str::from_utf8(&fields[event]).ok()).unwrap_or_default()
 }

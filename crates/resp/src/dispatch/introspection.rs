@@ -4,7 +4,8 @@
 use bytes::Bytes;
 use waxwing_base::types::topic::BadTopic;
 use waxwing_broker::{BrokerError, DisconnectReason};
-use waxwing_router::RouterHandle;
+use waxwing_router::{RouterHandle, SilentMember};
+use waxwing_runtime::supervise::blocking_if_large;
 
 use super::CommandBatch;
 use crate::command;
@@ -43,7 +44,7 @@ impl CommandBatch<'_> {
         let lookup = async {
             let _listing = auth.lock_listing().await;
             let mut names = Vec::new();
-            for (n, name) in router.names(&namespace, glob).await.into_iter().enumerate() {
+            for (n, name) in router.names(&namespace, glob).await?.into_iter().enumerate() {
                 if n % NAMES_AT_ONCE == NAMES_AT_ONCE - 1 {
                     tokio::task::yield_now().await;
                 }
@@ -51,13 +52,20 @@ impl CommandBatch<'_> {
                     names.push(name);
                 }
             }
-            names
+            Ok::<_, SilentMember>(names)
         };
-        let names = self.connection.wait(lookup).await?;
-        self.reply(|printer| {
-            printer.array(names.len());
-            names.iter().for_each(|name| printer.bulk(name));
-        });
+        match self.connection.wait(lookup).await? {
+            Ok(names) => blocking_if_large(names.len(), || {
+                self.reply(|printer| {
+                    printer.array(names.len());
+                    names.iter().for_each(|name| printer.bulk(name));
+                });
+                drop(names);
+            }),
+            Err(silent) => {
+                self.connection.session.reply_error(&mut self.replies, &format!("ERR {silent}"));
+            }
+        }
         Ok(())
     }
 

@@ -62,12 +62,12 @@ fn any_control() -> impl Strategy<Value = Control> {
         }),
         (any::<u64>(), any::<[u8; 3]>()).prop_map(|(ticket, glob)| {
             let (namespace, glob) = (Namespace::default(), glob.to_vec().into());
-            Control::NamesWanted(NamesWanted { ticket, namespace, glob })
+            Control::NamesWanted(NamesWanted { ticket, namespace, glob, cursor: "\x01a".into() })
         }),
         (any::<u64>(), prop::collection::vec(any::<[u8; 3]>(), 0..5)).prop_map(
             |(ticket, names)| {
                 let names = names.iter().map(|name| name.to_vec().into()).collect();
-                Control::Names { ticket, names }
+                Control::Names { ticket, names, next: (ticket % 2 == 0).then(Default::default) }
             }
         ),
     ]

@@ -38,6 +38,7 @@ fn names_labels_and_help_follow_conventions() {
         "queue",
         "port",
         "guard",
+        "result",
     ];
     for metric in TABLE {
         assert!(metric.name.starts_with("waxwing_"), "{metric:?}");

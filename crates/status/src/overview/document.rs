@@ -1,7 +1,7 @@
 //! The JSON document of `GET /status/cluster`: the state of all nodes at one moment. The status
 //! page and `waxwing top` show it. Missing fields get default values when read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,12 @@ pub struct Overview {
     /// The busiest topics.
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
+    /// Application servers, those with the most users first.
+    pub servers: Vec<ServerRow>,
+    /// The users of all servers, also of those without a row.
+    pub server_users: u64,
+    /// The names of the lists that lack rows.
+    pub cut: Vec<String>,
     /// The sum of all nodes. 0 for one namespace.
     pub live: LiveStatus,
     pub leases: LeasesRow,
@@ -143,13 +149,28 @@ pub struct GroupRow {
     pub oldest_topic: String,
 }
 
+/// The gRPC clients of a namespace that have the same name.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServerRow {
+    pub namespace: String,
+    pub name: String,
+    /// Its client library.
+    pub program: String,
+    pub nodes: Vec<String>,
+    pub sessions: u64,
+    pub groups: BTreeSet<String>,
+    /// Different presence keys, for each session.
+    pub users: u64,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SlowClient {
     pub node: String,
     pub session: String,
     pub namespace: String,
-    /// Its user, else the id of its key. Empty without both.
+    /// Its user, else the name of its server, else the id of its key. May be empty.
     pub user: String,
     /// The name of the client program.
     pub program: String,

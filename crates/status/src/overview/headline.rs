@@ -12,7 +12,7 @@ use super::merge::NodeAnswer;
 use crate::words::counted;
 
 /// The maximum number of problems in a document.
-const ROWS_MAX: usize = 100;
+pub(super) const PROBLEMS_MAX: usize = 100;
 
 /// Problems that a node that is down causes. They end when the node is back.
 const CAUSED_BY_DOWN_NODE: [&ProblemCode; 6] = [
@@ -45,7 +45,6 @@ pub(super) fn merge_problems(answers: &[NodeAnswer], view: &View) -> Vec<Problem
     let mut rows: Vec<_> = merged.into_values().collect();
     let has_down_node = has_down_node(&rows);
     rows.sort_by_cached_key(|row| urgency(row, has_down_node));
-    rows.truncate(ROWS_MAX);
     rows
 }
 

@@ -9,9 +9,11 @@ use waxwing_membership::MemberState;
 use super::document::{
     Figures, GroupRow, HandlerRow, HistoryRow, LeasesRow, NodeRow, Overview, SlowClient, TopicLoad,
 };
-use super::headline::{headline, merge_problems};
+use super::headline::{PROBLEMS_MAX, headline, merge_problems};
 use super::past::total;
+use super::servers::{NodeServers, SERVERS_MAX, merge_servers};
 use super::summary::{HANDLERS_MAX, NamespaceSummary, NodeSummary, ROWS_MAX, handler_rank};
+use crate::lists::{cut, cut_lists};
 use crate::{LiveStatus, MemberStatus, StatusReport};
 
 /// A member, and what it has answered.
@@ -44,18 +46,19 @@ struct Part<'a> {
     groups: &'a [GroupRow],
     topics: &'a [TopicLoad],
     handlers: &'a [HandlerRow],
+    servers: &'a Option<NodeServers>,
 }
 
 impl<'a> Part<'a> {
     /// `None` if the node has not counted this namespace.
     fn of(summary: &'a NodeSummary, view: &View) -> Option<Self> {
         let Some(namespace) = view.namespace() else {
-            let NodeSummary { now, refused, slow, groups, topics, handlers, .. } = summary;
-            return Some(Self { now: *now, refused, slow, groups, topics, handlers });
+            let NodeSummary { now, refused, slow, groups, topics, handlers, servers, .. } = summary;
+            return Some(Self { now: *now, refused, slow, groups, topics, handlers, servers });
         };
         let summary = summary.namespaces.get(namespace.as_str())?;
-        let NamespaceSummary { now, refused, slow, groups, topics, handlers } = summary;
-        Some(Self { now: *now, refused, slow, groups, topics, handlers })
+        let NamespaceSummary { now, refused, slow, groups, topics, handlers, servers } = summary;
+        Some(Self { now: *now, refused, slow, groups, topics, handlers, servers })
     }
 }
 
@@ -70,7 +73,8 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
     let problems = merge_problems(answers, view);
     // Nodes count these together for all namespaces.
     let of_all = summaries.iter().filter(|_| view.namespace().is_none());
-    Overview {
+    let servers = || parts.iter().filter_map(|part| part.servers.as_ref());
+    let mut document = Overview {
         cluster: report.cluster.name.clone(),
         node: report.node.name.clone(),
         namespace: view.namespace().map(ToString::to_string).unwrap_or_default(),
@@ -89,6 +93,9 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
         groups: merge_groups(&parts),
         topics: merge_topics(&parts, followed),
         handlers: merge_handlers(&parts),
+        servers: merge_servers(servers().flat_map(|it| &it.rows)),
+        server_users: servers().map(|it| it.users).sum(),
+        cut: Vec::new(),
         live: of_all.fold(LiveStatus::default(), |sum, NodeSummary { live, .. }| LiveStatus {
             parts: sum.parts + live.parts,
             groups: sum.groups + live.groups,
@@ -99,7 +106,17 @@ pub(super) fn merge(collected: &OverviewInputs, view: &View) -> Overview {
         has_database: report.database.is_some(),
         nodes,
         problems,
-    }
+    };
+    let lacks_servers = servers().count() < parts.len();
+    let lists = [
+        ("problems", cut(&mut document.problems, PROBLEMS_MAX)),
+        ("slow", cut(&mut document.slow, ROWS_MAX)),
+        ("groups", cut(&mut document.groups, ROWS_MAX)),
+        ("topics", cut(&mut document.topics, ROWS_MAX)),
+        ("handlers", cut(&mut document.handlers, HANDLERS_MAX)),
+        ("servers", cut(&mut document.servers, SERVERS_MAX) || lacks_servers),
+    ];
+    Overview { cut: cut_lists(lists), ..document }
 }
 
 fn node_row(collected: &OverviewInputs, member: &MemberStatus, view: &View) -> NodeRow {
@@ -156,7 +173,7 @@ fn add_up<'a>(all: impl Iterator<Item = &'a BTreeMap<String, u64>>) -> BTreeMap<
 fn merge_slow(parts: &[Part<'_>]) -> Vec<SlowClient> {
     let mut all: Vec<_> = parts.iter().flat_map(|part| part.slow).collect();
     all.sort_by_key(|client| std::cmp::Reverse(client.waiting_bytes));
-    all.into_iter().take(ROWS_MAX).cloned().collect()
+    all.into_iter().cloned().collect()
 }
 
 fn merge_groups(parts: &[Part<'_>]) -> Vec<GroupRow> {
@@ -169,7 +186,6 @@ fn merge_groups(parts: &[Part<'_>]) -> Vec<GroupRow> {
     }
     let mut all: Vec<_> = merged.into_values().collect();
     all.sort_by_key(|group| std::cmp::Reverse(group.waiting));
-    all.truncate(ROWS_MAX);
     all
 }
 
@@ -185,7 +201,6 @@ fn merge_topics(parts: &[Part<'_>], followed: &BTreeSet<(String, String)>) -> Ve
     }
     let mut all: Vec<_> = merged.into_values().collect();
     all.sort_by(|a, b| b.published.total_cmp(&a.published));
-    all.truncate(ROWS_MAX);
     for load in &mut all {
         let is_followed = followed.contains(&(load.namespace.clone(), load.topic.clone()));
         load.subscriptions = load.subscriptions.saturating_sub(is_followed.into());
@@ -208,7 +223,6 @@ fn merge_handlers(parts: &[Part<'_>]) -> Vec<HandlerRow> {
     }
     let mut all: Vec<_> = merged.into_values().collect();
     all.sort_by_key(handler_rank);
-    all.truncate(HANDLERS_MAX);
     all
 }
 

@@ -14,10 +14,12 @@ use super::document::{
     Figures, GroupRow, HandlerRow, HistoryRow, LeasesRow, LinkRow, SlowClient, TopicLoad,
 };
 use super::samples::Sample;
+use super::servers::NodeServers;
 use crate::inputs::{StatusInputs, link_state};
 use crate::{LiveStatus, ProblemStatus, StatusHandle, StatusReport};
 
-/// The maximum number of slow clients, of groups and of busy topics in a list.
+/// The maximum number of slow clients, of groups and of busy topics in a document. A summary has
+/// one row more, to show that there are others.
 pub(super) const ROWS_MAX: usize = 20;
 /// The same for handlers, the worst first.
 pub(super) const HANDLERS_MAX: usize = 50;
@@ -48,6 +50,8 @@ pub(crate) struct NodeSummary {
     pub groups: Vec<GroupRow>,
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
+    /// `None` if the node's version lists none.
+    pub servers: Option<NodeServers>,
     pub live: LiveStatus,
     pub leases: LeasesRow,
     pub history: HistoryRow,
@@ -66,6 +70,8 @@ pub(crate) struct NamespaceSummary {
     pub groups: Vec<GroupRow>,
     pub topics: Vec<TopicLoad>,
     pub handlers: Vec<HandlerRow>,
+    /// `None` if the node's version lists none.
+    pub servers: Option<NodeServers>,
 }
 
 impl StatusHandle {
@@ -84,10 +90,13 @@ impl StatusHandle {
         let inputs = self.gather_quickly();
         let report = self.report_of(&inputs);
         let sample = self.sample(&inputs);
+        let servers = self.server_reports();
         let of_namespaces = namespaces.iter().map(|namespace| {
             let summary = self.namespace_summary(namespace, inputs.now);
-            let handlers = handlers(&report, &View::Namespace(namespace.clone()));
-            (namespace.to_string(), NamespaceSummary { handlers, ..summary })
+            let view = View::Namespace(namespace.clone());
+            let (handlers, servers) =
+                (handlers(&report, &view), Some(self.servers(&servers, &view)));
+            (namespace.to_string(), NamespaceSummary { handlers, servers, ..summary })
         });
         let namespaces = of_namespaces.collect();
         let (slow, topics) = (self.slow_clients(&View::All), self.busy_topics(&View::All));
@@ -111,6 +120,7 @@ impl StatusHandle {
             groups: self.groups(&View::All),
             topics,
             handlers: handlers(&report, &View::All),
+            servers: Some(self.servers(&servers, &View::All)),
             live: report.live,
             leases: LeasesRow {
                 held: report.control.leases,
@@ -145,7 +155,7 @@ impl StatusHandle {
         }
     }
 
-    /// The summary of a namespace, without its handlers.
+    /// The summary of a namespace, without its handlers and servers.
     fn namespace_summary(&self, namespace: &Namespace, now: Time) -> NamespaceSummary {
         let shared = &self.shared;
         let (now, refused) = shared.watched_namespaces.figures(namespace, &shared.deps.broker, now);
@@ -156,7 +166,7 @@ impl StatusHandle {
             slow: self.slow_clients(&view),
             groups: self.groups(&view),
             topics: self.busy_topics(&view),
-            handlers: Vec::new(),
+            ..NamespaceSummary::default()
         }
     }
 
@@ -178,14 +188,14 @@ impl StatusHandle {
                 ..slow_client(client, &deps.node.name)
             })
         });
-        rows.take(ROWS_MAX).collect()
+        rows.take(ROWS_MAX + 1).collect()
     }
 
     fn groups(&self, view: &View) -> Vec<GroupRow> {
         let mut all = Vec::from_iter(self.shared.deps.router.groups());
         all.retain(|((namespace, _), _)| view.includes(namespace));
         all.sort_by_key(|(_, group)| std::cmp::Reverse(group.waiting));
-        let rows = all.into_iter().take(ROWS_MAX).map(|((namespace, name), group)| {
+        let rows = all.into_iter().take(ROWS_MAX + 1).map(|((namespace, name), group)| {
             let (age, oldest_topic) = group.oldest.unwrap_or_default();
             GroupRow {
                 namespace: namespace.to_string(),
@@ -211,18 +221,18 @@ impl StatusHandle {
             published,
             subscriptions: router.matching_subscriptions(&topic),
         };
-        router.busy_topics(ROWS_MAX, is_shown).into_iter().map(load).collect()
+        router.busy_topics(ROWS_MAX + 1, is_shown).into_iter().map(load).collect()
     }
 }
 
 fn slow_client(client: &FoundClient, node: &NodeName) -> SlowClient {
     let name = &client.name;
-    let user = if name.user.is_empty() { &name.key } else { &name.user };
+    let user = [&*name.user, &client.server, &name.key].into_iter().find(|it| !it.is_empty());
     SlowClient {
         node: node.to_string(),
         session: name.session.map(|session| session.to_string()).unwrap_or_default(),
         namespace: name.namespace.as_ref().map(ToString::to_string).unwrap_or_default(),
-        user: user.to_string(),
+        user: user.unwrap_or_default().to_owned(),
         program: client.program.clone(),
         address: name.address.to_string(),
         ..SlowClient::default()
@@ -277,7 +287,7 @@ fn handlers(report: &StatusReport, view: &View) -> Vec<HandlerRow> {
         })
         .collect();
     rows.sort_by_key(handler_rank);
-    rows.truncate(HANDLERS_MAX);
+    rows.truncate(HANDLERS_MAX + 1);
     rows
 }
 

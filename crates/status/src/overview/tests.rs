@@ -86,6 +86,7 @@ fn summary(users: u64) -> NodeSummary {
         groups: Vec::new(),
         topics: vec![load("shop", "room", 1.0, 3)],
         handlers: vec![handler("shop", "up", 1)],
+        servers: None,
     };
     NodeSummary {
         time_ms: 100_000,
@@ -125,6 +126,21 @@ fn collected() -> OverviewInputs {
 
 fn shop() -> View {
     View::Namespace(Namespace::parse("shop").unwrap())
+}
+
+#[test]
+fn document_names_its_cut_lists() {
+    for (topics, servers, expected) in [
+        (20, Some(Default::default()), &[][..]),
+        (21, Some(Default::default()), &["topics"]),
+        (20, None, &["servers"]),
+    ] {
+        let topics = (0..topics).map(|n| load("acme", &n.to_string(), 1.0, 1)).collect();
+        let answers = vec![answer("a", Ok(NodeSummary { topics, servers, ..summary(1) }))];
+        let document = merge(&OverviewInputs { answers, ..collected() }, &View::All);
+        assert_eq!(document.topics.len(), 20);
+        assert_eq!(document.cut, expected);
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Problems with busy namespaces, pauses and slow clients, and with limits that are almost reached.
 
+use waxwing_membership::MemberState;
 use waxwing_runtime::supervise::{NamespaceLoad, Pauses};
 
 use super::place::{command, place};
@@ -10,6 +11,8 @@ use crate::inputs::StatusInputs;
 const SATURATED_WAITING: f64 = 0.95;
 /// So many pauses in a minute are a problem. A single one can be the move of a virtual machine.
 const PAUSES_MIN: usize = 5;
+/// The load is uneven if two nodes differ by so many sessions, and by half an even share.
+const SPREAD_MIN: u64 = 10;
 
 pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
     let raise_files = || {
@@ -45,6 +48,7 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let hint = format!("check the CPU limit and the swap of {me}, or add a node");
         all.push(problem(codes::PAUSES, inputs.me.name.as_str(), message, hint));
     }
+    all.extend(uneven(inputs));
     let slow = inputs.router.slow_mailboxes;
     if slow > 0 {
         let (sessions, read) = if slow == 1 { ("session", "reads") } else { ("sessions", "read") };
@@ -72,4 +76,18 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
             all.push(problem(codes::LIMIT_NEAR, name, message, hint));
         }
     }
+}
+
+/// Waits until all members are ready, because sessions move anyway while nodes restart.
+fn uneven(inputs: &StatusInputs) -> Option<DetectedProblem> {
+    let members = || inputs.members.iter();
+    let loads = Vec::from_iter(members().filter_map(|it| Some((it.load.movable?, &it.name))));
+    let ((least, idle), (most, busy)) = (loads.iter().min()?, loads.iter().max()?);
+    let even = loads.iter().map(|(sessions, _)| sessions).sum::<u64>() / loads.len() as u64;
+    let is_settled = members().all(|member| member.state == MemberState::Ready);
+    (is_settled && most - least >= SPREAD_MIN.max(even / 2)).then(|| {
+        let message =
+            format!("{busy} has {most} sessions of application servers, and {idle} has {least}");
+        problem(codes::LOAD_UNEVEN, "", message, "run: waxwing rebalance")
+    })
 }

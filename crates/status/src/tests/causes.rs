@@ -221,6 +221,7 @@ fn each_fault_is_reported_as_its_problem() {
         check(|f| f.web_certificate = Some(not_after), wanted, true, true);
     }
     check(|f| f.router.slow_mailboxes = 2, &["warning slow_sessions"], true, true);
+    check(|f| member_mut(f, "b").load.movable = Some(14), &[], true, true);
     check(|f| f.load = load(1.0), &["warning saturated"], true, true);
     check(|f| f.pauses.count = 4, &[], true, true);
     check(|f| f.pauses.count = 5, &["warning pauses"], true, true);

@@ -5,7 +5,7 @@ use waxwing_database::{DatabaseError, UnservedQueue};
 use super::{codes, healthy, report};
 use crate::database::{
     BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction, QueueFigures, RestoreStep,
-    UnsafeWatch,
+    RuleSource, UnsafeWatch,
 };
 use crate::inputs::StatusInputs;
 
@@ -132,4 +132,24 @@ fn report_has_only_current_figures() {
     assert_eq!(own.dispatcher, "a");
     let failing = status(failing());
     assert_eq!((failing.error_code.as_str(), failing.backlog), ("database_down", None));
+}
+
+#[test]
+fn hint_for_missing_handler_fits_the_namespace() {
+    for (source, expected) in [
+        (RuleSource::AppFile, "add `handler` to the app"),
+        (RuleSource::Cluster, "set one: `waxwing namespace rule shop jobs:mail"),
+        (RuleSource::Missing, "`waxwing namespace create shop`, then `waxwing namespace rule shop"),
+    ] {
+        let rule_sources = [("shop".to_owned(), source)].into();
+        let found = crate::problems::find(&inputs(DatabaseInputs { rule_sources, ..unserved() }));
+        assert!(found[0].hint.contains(expected), "{}", found[0].hint);
+    }
+}
+
+#[test]
+fn full_list_of_queues_says_so() {
+    let unserved = vec![unserved().unserved.remove(0); 20];
+    let found = crate::problems::find(&inputs(DatabaseInputs { unserved, ..with_failed(0) }));
+    assert_eq!(found[20].message, "jobs may wait in more queues than the 20 in this list");
 }

@@ -20,7 +20,9 @@ use waxwing_runtime::problem_codes::{self as codes, PROBLEM_CODES, ProblemCode};
 use waxwing_runtime::supervise::{TaskReport, TaskState};
 use waxwing_webhook::{HandlerFailure, HandlerReport, RequestError};
 
-use super::{database, healthy, load, lost, name, network, set_links, set_state, silence};
+use super::{
+    database, healthy, load, lost, member_mut, name, network, set_links, set_state, silence,
+};
 use crate::inputs::{CertificateInputs, DiskInputs, NodeInputs, StatusInputs};
 use crate::problems::{self, DetectedProblem};
 
@@ -149,6 +151,7 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.process.open_fds = Some(950)),
         found(|inputs| inputs.sessions.attached = 99_000),
         found(|inputs| inputs.router.slow_mailboxes = 2),
+        found(|inputs| member_mut(inputs, "b").load.movable = Some(15)),
         found(|inputs| inputs.load = load(1.0)),
         found(|inputs| inputs.pauses.count = 5),
         found(|inputs| inputs.tasks = vec![task]),

@@ -47,6 +47,12 @@ impl From<StartId> for NodeUsage {
 }
 
 impl Ledger {
+    /// Whether another start like the largest one would replace an old one.
+    pub(crate) fn is_full(&self) -> bool {
+        let rows = || self.iter().map(|start| start.namespaces.len());
+        self.0.len() >= STARTS_MAX || rows().chain(rows().max()).sum::<usize>() > ROWS_MAX
+    }
+
     /// Keeps totals only if they are final. Returns whether the ledger has changed.
     pub(super) fn add(&mut self, start: Arc<NodeUsage>) -> bool {
         let id = start.id();

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use waxwing_base::types::Namespace;
+use waxwing_base::types::{Namespace, SessionId, Topic};
 use waxwing_broker::View;
 use waxwing_membership::MemberState;
 use waxwing_pubsub::history::Since;
-use waxwing_replicator::Query;
 
 use super::facts::{
     ClientQuery, ClientRow, Facts, MessageRow, NodeClients, NodeFacts, RefusedRow, TopicFacts,
@@ -18,6 +17,7 @@ use super::question::{self, About, Kind, Reading};
 use super::{messages, similar};
 use crate::StatusHandle;
 use crate::database::TopicDelay;
+use crate::overview::summary::INTERNAL;
 use crate::peers::{Call, Reply};
 
 /// How long a node may take for each of the two calls.
@@ -27,11 +27,13 @@ const HISTORY_MAX: Duration = Duration::from_secs(1);
 /// How long reading a topic with state may take.
 const DATABASE_MAX: Duration = Duration::from_secs(2);
 /// Kept messages of a topic in an answer.
-const KEPT_MAX: u32 = 20;
+pub(super) const KEPT_MAX: u32 = 20;
 /// Topics whose kept messages are read.
 const KEPT_TOPICS_MAX: usize = 4;
 /// Topics with similar names in an answer.
 const SIMILAR_MAX: usize = 3;
+/// How long the search for them may take.
+const SIMILAR_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// What the nodes know about one reading of a question.
 struct Found {
@@ -41,13 +43,31 @@ struct Found {
 }
 
 impl StatusHandle {
-    pub(super) async fn facts(&self, mut readings: Vec<Reading>, view: &View) -> Facts {
+    pub(super) async fn facts(&self, readings: Vec<Reading>, view: &View) -> Facts {
+        let reading = readings[0].clone();
+        let facts = self.facts_of_readings(readings, view).await;
+        let is_found = match facts.about.kind {
+            Kind::Topic => facts.topics.iter().any(|it| it.subscriptions > 0 || it.followed_s > 0),
+            _ => facts.nodes.iter().any(|node| node.clients.who().next().is_some()),
+        };
+        if is_found || reading.client.is_empty() {
+            return facts;
+        }
+        let Some((topic, session)) = self.presence_of(&reading, view) else { return facts };
+        let (text, namespace) = (session.to_string(), topic.namespace().tenant().to_string());
+        let query = ClientQuery { text, topic: reading.topic.clone(), namespace };
+        let nodes = self.clients_everywhere(query).await;
+        let about = About::new(reading, &nodes, view);
+        Facts { about, nodes, present_in: topic.to_string(), ..Facts::default() }
+    }
+
+    async fn facts_of_readings(&self, mut readings: Vec<Reading>, view: &View) -> Facts {
         let searches = readings.iter().map(|reading| self.search(reading, view));
         let (mut found, of_topics): (Vec<_>, Vec<_>) =
             join_all(searches).await.into_iter().map(|it| (it.nodes, it.of_topic)).unzip();
         let at = question::choose(&readings, &found);
         let word = readings.first().map(|first| first.client.clone()).unwrap_or_default();
-        let (nodes, reading) = (found.swap_remove(at), readings.swap_remove(at));
+        let (mut nodes, reading) = (found.swap_remove(at), readings.swap_remove(at));
         let mut publishes = of_topics.into_iter().nth(at).unwrap_or_default();
         publishes.retain(|row| row.request == "publish" && row.topic == reading.topic);
         let mut about = About::new(reading, &nodes, view);
@@ -80,7 +100,7 @@ impl StatusHandle {
             };
         }
 
-        let topics = self.topics_everywhere(&about.topics, view).await;
+        let topics = self.topics_everywhere(&about.topics, &mut nodes, view).await;
         if about.kind == Kind::Topic {
             // Without a client, the topic is wherever it has subscribers.
             let used = topics.iter().filter(|facts| facts.subscriptions > 0);
@@ -99,10 +119,6 @@ impl StatusHandle {
         let delays = join_all(about.topics.iter().map(|name| self.delay(name)));
         let (kept, similar, delays) = tokio::join!(self.kept_messages(&topics), similar, delays);
         let delay = delays.into_iter().flatten().next().unwrap_or_default();
-        let present_in = match &*about.client {
-            client if !is_known && !client.is_empty() => self.present_in(client, &about.topics),
-            _ => String::new(),
-        };
         Facts {
             about,
             nodes,
@@ -112,10 +128,9 @@ impl StatusHandle {
             similar,
             moved,
             other_name,
-            present_in,
             app_file,
             delay,
-            tenants: Vec::new(),
+            ..Facts::default()
         }
     }
 
@@ -131,16 +146,15 @@ impl StatusHandle {
         (delay.blocked.is_some() || delay.outage.is_some()).then_some(delay)
     }
 
-    /// The first of these topics with a presence of this key.
-    fn present_in(&self, key: &str, topics: &[TopicName]) -> String {
-        let query = Query { key: Some(key.to_owned()), limit: 1, after: None };
-        let is_present = |name: &&TopicName| {
-            let namespace = Namespace::parse(&name.namespace).unwrap_or_default();
-            let topic = self.topic(&namespace, &name.topic);
-            let list = |topic| self.shared.deps.replicator.list(&topic, &query);
-            topic.map(list).is_some_and(|page| !page.entries.is_empty())
-        };
-        topics.iter().find(is_present).map(|name| name.topic.clone()).unwrap_or_default()
+    /// A presence whose key is the client, and its session. It is in the topic of the reading, if
+    /// that names one.
+    fn presence_of(&self, reading: &Reading, view: &View) -> Option<(Topic, SessionId)> {
+        self.shared.deps.replicator.find_key(&reading.client, |topic| {
+            let namespace = topic.namespace();
+            (reading.topic.is_empty() || topic.name() == reading.topic.as_bytes())
+                && !namespace.as_str().starts_with(INTERNAL)
+                && view.includes(namespace)
+        })
     }
 
     /// A connected client with this name or session on any node.
@@ -219,21 +233,29 @@ impl StatusHandle {
     }
 
     /// What all nodes know about these topics. If the operator may see all namespaces, the result
-    /// includes other namespaces in which a topic of this name has subscribers.
-    async fn topics_everywhere(&self, topics: &[TopicName], view: &View) -> Vec<TopicFacts> {
+    /// includes other namespaces in which a topic of this name has subscribers. Notes in `nodes`
+    /// which ones have not answered.
+    async fn topics_everywhere(
+        &self,
+        topics: &[TopicName],
+        nodes: &mut [NodeFacts],
+        view: &View,
+    ) -> Vec<TopicFacts> {
         let mut topics = topics.to_vec();
         if *view == View::All
             && let Some(topic) = topics.first().map(|first| first.topic.clone())
         {
             topics.push(TopicName { namespace: String::new(), topic });
         }
-        let own = self.topics_here(&topics);
-        let replies = self.call_peers(&Call::Topics(topics), ANSWER_MAX).await;
-        let replies = replies.into_iter().filter_map(|(_, reply)| match reply {
-            Ok(Reply::Topics(facts)) => Some(facts),
-            _ => None,
-        });
-        own.into_iter().chain(replies.flatten()).collect()
+        let mut all = self.topics_here(&topics);
+        for (peer, reply) in self.call_peers(&Call::Topics(topics), ANSWER_MAX).await {
+            match (reply, nodes.iter_mut().find(|node| node.name == peer.as_str())) {
+                (Ok(Reply::Topics(facts)), _) => all.extend(facts),
+                (Err(why), Some(node)) => node.silence = why,
+                _ => {}
+            }
+        }
+        all
     }
 
     /// Reads the last messages of topics with history, without their content.
@@ -267,7 +289,10 @@ impl StatusHandle {
         // the names with the same last part.
         let end = name.topic.rsplit(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
         let glob = if end == name.topic { String::new() } else { format!("*{end}") };
-        let found = self.shared.deps.router.names(&namespace, glob.into()).await;
+        let found = self.shared.deps.router.names(&namespace, glob.into());
+        let Ok(Ok(found)) = tokio::time::timeout(SIMILAR_TIME_MAX, found).await else {
+            return Vec::new();
+        };
         let found = found.iter().filter_map(|found| std::str::from_utf8(found).ok());
         let found = found.filter(|found| similar::is_typo(found, &name.topic));
         found.take(SIMILAR_MAX).map(str::to_owned).collect()

@@ -38,7 +38,7 @@ pub struct Cause {
 }
 
 /// All codes, the strongest cause first.
-pub(super) const CODES: [&str; 23] = [
+pub(super) const CODES: [&str; 25] = [
     "node_down",
     "link_down",
     "clock",
@@ -62,6 +62,8 @@ pub(super) const CODES: [&str; 23] = [
     "no_subscribers",
     "no_messages",
     "all_well",
+    "presence",
+    "partial",
 ];
 
 /// In the order of `CODES`. The last rule is about other clients, so it explains less.
@@ -120,7 +122,7 @@ impl Cause {
 
 /// All causes that the facts show, the best explanation first. There is always one.
 pub(super) fn find(facts: &Facts) -> Vec<Cause> {
-    if let Some(cause) = credentials::tenants(facts) {
+    if let Some(cause) = presence::tracked_by_other(facts).or_else(|| credentials::tenants(facts)) {
         return vec![cause];
     }
     let mut causes: Vec<Cause> = RULES.iter().filter_map(|rule| rule(facts)).collect();
@@ -128,6 +130,7 @@ pub(super) fn find(facts: &Facts) -> Vec<Cause> {
         causes.push(live::channel(facts).unwrap_or_else(|| topics::outcome(facts)));
     }
     causes.extend(joins::earlier(facts));
+    causes.extend(presence::partial(facts));
     causes.sort_by_key(|cause| cause.level == INFO);
     causes
 }

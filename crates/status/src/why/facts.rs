@@ -25,7 +25,7 @@ pub struct TopicName {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct ClientQuery {
-    /// A user, a key, a session or an address. Empty for all refusals of `topic`,
+    /// A user, a key, a server, a session or an address. Empty for all refusals of `topic`,
     /// its ended connections, and its slow receivers.
     pub text: String,
     pub topic: String,
@@ -70,6 +70,8 @@ pub struct WhoRow {
     pub front: String,
     /// The name of the client program.
     pub program: String,
+    /// The name of the application server. Empty for other clients.
+    pub name: String,
     pub address: String,
 }
 
@@ -92,6 +94,10 @@ pub struct ClientRow {
     pub topics: Vec<String>,
     pub patterns: Vec<String>,
     pub subscriptions: u64,
+    /// The group that the session is a member of, or empty.
+    pub group: String,
+    /// Different presence keys of a server's session.
+    pub users: u64,
     /// About the topic of the question, if it names one.
     pub access: Option<AccessRow>,
     /// The parts of its live page. `topics` and `access` include their channels and topics.
@@ -242,7 +248,8 @@ pub(super) struct Facts {
     /// A connected client whose name differs from that of the question only in upper case. Empty if
     /// there is none.
     pub other_name: String,
-    /// A topic that has a presence with the name of an unknown client. Empty if there is none.
+    /// A topic that has a presence with the name of an unknown client. `nodes` then has the session
+    /// of this presence. Empty if there is none.
     pub present_in: String,
     /// The name of the application's file, unless the topic belongs to no app.
     pub app_file: Option<String>,

@@ -19,7 +19,7 @@ const NAMESPACES_MAX: usize = 8;
 /// A question of an operator: why does this client get no messages?
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Question {
-    /// A user, a session, the address of a client, or a topic.
+    /// A user, a server, a session, the address of a client, or a topic.
     pub about: String,
     /// The topic that the client should receive. May be empty.
     pub topic: String,
@@ -50,6 +50,7 @@ pub(super) enum Kind {
     #[default]
     User,
     Key,
+    Server,
     Session,
     Address,
     Topic,
@@ -60,6 +61,7 @@ impl Kind {
         match self {
             Self::User => "user",
             Self::Key => "key",
+            Self::Server => "server",
             Self::Session => "session",
             Self::Address => "address",
             Self::Topic => "topic",
@@ -144,6 +146,8 @@ fn kind_of(client: &str, nodes: &[NodeFacts]) -> Kind {
         Kind::Session
     } else if client.parse::<SocketAddr>().is_ok() || client.parse::<IpAddr>().is_ok() {
         Kind::Address
+    } else if is_any(|who| &who.name) {
+        Kind::Server
     } else {
         Kind::User
     }

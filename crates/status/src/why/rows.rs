@@ -20,7 +20,9 @@ impl Rows<'_> {
     pub(super) fn client(&self, found: FoundClient) -> ClientRow {
         let mailbox = found.mailbox;
         ClientRow {
-            who: self.who(found.name, found.program),
+            who: WhoRow { name: found.server, ..self.who(found.name, found.program) },
+            group: found.group,
+            users: found.users,
             is_connected: found.is_connected,
             since_s: self.unix_ms.saturating_sub(found.since_ms) as f64 / 1_000.0,
             expires_in_s: found.expires_in_s,
@@ -64,7 +66,10 @@ impl Rows<'_> {
 
     pub(super) fn ended(&self, ended: EndedConnection) -> EndedRow {
         EndedRow {
-            who: self.who(ended.client, ended.program.into()),
+            who: WhoRow {
+                name: ended.server.into(),
+                ..self.who(ended.client, ended.program.into())
+            },
             code: ended.reason.label().to_owned(),
             message: ended.reason.to_string(),
             ended_s: self.now.since(ended.ended).as_secs_f64(),
@@ -85,6 +90,7 @@ impl Rows<'_> {
             session: session.map(|it| it.to_string()).unwrap_or_default(),
             front: front.to_owned(),
             program,
+            name: String::new(),
             address: address.into(),
         }
     }
@@ -196,6 +202,9 @@ mod tests {
             ..TopicAccess::default()
         };
         let row = rows.client(FoundClient {
+            server: String::new(),
+            group: String::new(),
+            users: 0,
             name: refused(None).client,
             program: "app/1".to_owned(),
             is_connected: true,
@@ -211,6 +220,7 @@ mod tests {
         assert_eq!((&*row.who.user, &*row.who.program, row.since_s), ("42", "app/1", 0.0));
         assert_eq!(row.access.unwrap().code, "forbidden");
         let row = rows.ended(EndedConnection {
+            server: Box::default(),
             client: refused(None).client,
             program: "app/1".into(),
             reason: DisconnectReason::Killed,

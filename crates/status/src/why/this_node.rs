@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use waxwing_base::types::{Namespace, Topic};
-use waxwing_broker::{ClientSearch, RefusedRequest, SessionFilter, View};
+use waxwing_broker::{ClientSearch, RefusedRequest, View};
 use waxwing_membership::MemberState;
 use waxwing_rights::JoinRule;
 use waxwing_webhook::HandlerReport;
@@ -15,10 +15,7 @@ use crate::overview::summary::broken_links;
 use crate::{HandlerStatus, StatusHandle};
 
 /// The maximum number of topics in an answer.
-const TOPICS_MAX: usize = 16;
-/// The maximum number of sessions whose namespaces are searched for a topic. Session ids are
-/// random, so the search finds the namespaces with many clients.
-const SESSIONS_MAX: usize = 1_000;
+pub(super) const TOPICS_MAX: usize = 16;
 
 impl StatusHandle {
     pub(crate) async fn clients_here(&self, query: &ClientQuery) -> NodeClients {
@@ -91,7 +88,7 @@ impl StatusHandle {
         let mut found = BTreeMap::new();
         for TopicName { namespace, topic } in topics.iter().take(TOPICS_MAX) {
             let namespaces: BTreeSet<Namespace> = if namespace.is_empty() {
-                let mut all = self.namespaces_of_clients();
+                let mut all = self.shared.deps.broker.namespaces();
                 all.retain(|namespace| self.subscribers_here(namespace, topic) > 0);
                 all
             } else {
@@ -146,12 +143,6 @@ impl StatusHandle {
             Some(report.local_subscriptions.saturating_sub(self.followers(&topic)))
         };
         subscribers(namespace).unwrap_or(0) + subscribers(&namespace.sharded()).unwrap_or(0)
-    }
-
-    fn namespaces_of_clients(&self) -> BTreeSet<Namespace> {
-        let filter = SessionFilter { limit: SESSIONS_MAX, ..SessionFilter::default() };
-        let (sessions, _) = self.shared.deps.broker.list(&filter, &View::All);
-        sessions.into_iter().map(|session| session.namespace).collect()
     }
 
     /// The topic's handler. Its address is empty if the topic has none.

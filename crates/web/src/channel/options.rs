@@ -11,7 +11,7 @@
 //! | | `broadcast.replay` | the newest messages since a time |
 //! | | `broadcast.replication_ready` | an event `system` follows the reply |
 //! | | `postgres_changes` | changed rows of tables |
-//! | `waxwing` | | the reply has facts about the node |
+//! | `waxwing` | | the reply has facts about the node, and the events that can be repeated |
 //!
 //! `access_token` is the same for both. The value `true` stands for the last token that the client
 //! has sent on this connection.

@@ -151,7 +151,7 @@ fn publish(
         return Err(reserved_event());
     }
     let (topic, echo) = (channel.topic.clone(), channel.echo);
-    Ok(ChannelStep::Publish(PublishStep { topic, event, payload, header, echo, reply }))
+    Ok(ChannelStep::Publish(PublishStep { topic, event, payload, header, echo, reply, once: None }))
 }
 
 fn token(payload: &ClientPayload) -> Option<Credential> {

@@ -276,6 +276,11 @@ impl Client {
         let watch = self.begin_presence(&join.topic, &join.options, &mut response);
         if let Some(start) = pending.starts.first() {
             add_start(&mut response, start);
+            if let Some(facts) = response.get_mut("waxwing")
+                && let Some(events) = self.repeatable_events(&start.topic)
+            {
+                facts["repeat"] = events;
+            }
         }
         let answer = match &accepted {
             Some(accepted) => {

@@ -29,13 +29,22 @@ use crate::refusal::Refusal;
 const ONE_USER: &str = "the other channels of this connection belong to another user or namespace: \
                         leave them first, or open a connection for each user";
 
-/// The result of a publish, with a slow receiver if there is one.
-pub(super) type Published = Result<Option<Arc<Mailbox>>, PublishError>;
+pub(super) type Published = Result<Enqueued, PublishError>;
+
+/// Events that are in the mailboxes of this node.
+pub(super) struct Enqueued {
+    slow: Option<Arc<Mailbox>>,
+    /// For an event with a key. Ends when another node has the event.
+    copied: Option<BoxFuture<'static, ()>>,
+}
 
 impl Client {
     /// Passes an event to the topic's handler, or lets it wait for `publish_next`.
-    pub(super) fn publish(&mut self, event: PublishStep) {
-        if let Err(refusal) = self.take_event() {
+    pub(super) fn publish(&mut self, mut event: PublishStep) {
+        event.once = self.key_of(&event);
+        if event.once.is_none()
+            && let Err(refusal) = self.take_event()
+        {
             self.publish_next();
             self.note_refusal(&refusal.of_request(RequestKind::Publish, &event.topic));
             return self.reply_or_report(&event.topic, event.reply, Err(refusal));
@@ -101,6 +110,10 @@ impl Client {
                 // The scheduler's `yield_now` would end within `poll_progress`.
                 return self.run(tokio::task::yield_now().map(|()| Done::MayPublish));
             }
+            if work.events[0].once.is_some() && !self.take_keyed_event() {
+                return;
+            }
+            let Some(work) = &mut self.work else { return };
             (self.has_news, self.has_published) = (true, true);
             // A single event needs no look at the limits.
             let session = self.session.as_ref().filter(|_| work.events.len() > 1);
@@ -131,7 +144,7 @@ impl Client {
         &self,
         events: &[PublishStep],
     ) -> Result<BoxFuture<'static, Published>, Refusal> {
-        let PublishStep { topic, event, payload, header, echo, .. } = &events[0];
+        let PublishStep { topic, event, payload, header, echo, once, .. } = &events[0];
         if is_reserved(event) {
             return Err(reserved_event());
         }
@@ -139,9 +152,13 @@ impl Client {
         let later: Vec<&[u8]> = events[1..].iter().map(|event| &*event.payload).collect();
         let now = self.shared.deps.clock.now();
         let event = ClientEvent { topic, event, payload, header: header.as_deref() };
-        let options = EventOptions { echo: *echo, sender: None };
+        let options = EventOptions { echo: *echo, sender: None, once: *once };
         let enqueued = session.send_event(event, &later, options, now)?;
-        let published = enqueued.map_ok(|mut enqueued| enqueued.take_slow());
+        let has_key = once.is_some();
+        let published = enqueued.map_ok(move |mut enqueued| {
+            let slow = enqueued.take_slow();
+            Enqueued { slow, copied: if has_key { Some(enqueued.copied().boxed()) } else { None } }
+        });
         let broker = &self.shared.deps.broker;
         if broker.is_ready() {
             return Ok(published.boxed());
@@ -151,13 +168,16 @@ impl Client {
     }
 
     pub(super) fn published(&mut self, replies: &[ReplyTo], published: Published) {
-        let (result, slow) = match published {
-            Ok(slow) => (Ok(()), slow),
-            Err(error) => (Err(BrokerError::from(error).into()), None),
+        let (result, slow, copied) = match published {
+            Ok(Enqueued { slow, copied }) => (Ok(()), slow, copied),
+            Err(error) => (Err(BrokerError::from(error).into()), None, None),
         };
         let mut encoded = Vec::new();
         replies.iter().for_each(|reply| reply.put(&result, &mut encoded));
-        self.send(encoded.into());
+        match copied {
+            Some(copied) => self.run(copied.map(|()| Done::Send(encoded.into()))),
+            None => self.send(encoded.into()),
+        }
         // The next event waits for the slow receiver.
         self.work().is_publishing = slow.is_some();
         if let Some(slow) = slow {
@@ -330,10 +350,11 @@ impl Client {
     }
 }
 
-/// Whether two events can be in one batch.
+/// Whether two events can be in one batch. A key belongs to a complete batch.
 fn may_join(one: &PublishStep, other: &PublishStep) -> bool {
     (&one.topic, &one.event, one.echo) == (&other.topic, &other.event, other.echo)
         && one.header == other.header
+        && one.once.or(other.once).is_none()
 }
 
 /// The number of events that can be published together with the first one, which it includes.

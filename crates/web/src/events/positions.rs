@@ -5,13 +5,13 @@
 //! has all positions, in the order of the query. Commas separate them. A topic without history has
 //! an empty position.
 //!
-//! If no topic has history, events have no `id`.
+//! If no topic has history, only the beginning of the stream has an `id`. A browser that returns
+//! with any `id` receives a gap for each topic without history.
 
 use axum::http::HeaderMap;
 use bytes::Bytes;
-use waxwing_base::types::Topic;
 use waxwing_pubsub::Batch;
-use waxwing_pubsub::history::{Loss, Position};
+use waxwing_pubsub::history::Position;
 use waxwing_router::TopicStart;
 
 use crate::identity::parameter;
@@ -24,13 +24,27 @@ const ID_LEN_MAX: usize = 6 << 10;
 const TOO_LONG: &str = "too_long";
 /// An invalid `since`. It replaces positions of other topics.
 const INVALID: &str = "";
+/// The id of a stream whose topics have no history.
+const NO_HISTORY: &str = "no_history";
+
+fn since_text(headers: &HeaderMap, query: &str) -> Option<String> {
+    let last_id = headers.get("last-event-id");
+    let last_id = last_id.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
+    last_id.or_else(|| parameter(query, "since")).filter(|since| !since.is_empty())
+}
+
+/// Whether the client has sent the id of an earlier stream.
+pub(super) fn is_return(headers: &HeaderMap, query: &str) -> bool {
+    since_text(headers, query).is_some_and(|since| {
+        [NO_HISTORY, TOO_LONG].contains(&&*since)
+            || since.contains(',')
+            || Position::parse(&since).is_some()
+    })
+}
 
 /// The client's `since` for each topic, for `Attachment::set_since`.
 pub(super) fn since_of(headers: &HeaderMap, query: &str, topics: usize) -> Vec<Option<String>> {
-    let last_id = headers.get("last-event-id");
-    let last_id = last_id.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
-    let since = last_id.or_else(|| parameter(query, "since")).filter(|since| !since.is_empty());
-    let Some(since) = since else { return vec![None; topics] };
+    let Some(since) = since_text(headers, query) else { return vec![None; topics] };
     if !since.contains(',') && Position::parse(&since).is_none() {
         // A time, an age or a number of messages is the same for all topics.
         return vec![Some(since); topics];
@@ -61,10 +75,14 @@ impl Positions {
         self.0.iter().map(|(topic, _)| &**topic)
     }
 
-    /// The line that gives the browser all positions. Empty if no topic has history.
+    pub(super) fn without_history(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter(|(_, position)| position.is_empty()).map(|(topic, _)| &**topic)
+    }
+
+    /// The line that gives the browser all positions.
     pub(super) fn line(&self) -> String {
         if self.0.iter().all(|(_, position)| position.is_empty()) {
-            return String::new();
+            return format!("id: {NO_HISTORY}\n");
         }
         let positions: Vec<&str> = self.0.iter().map(|(_, position)| &**position).collect();
         let id = positions.join(",");
@@ -93,12 +111,12 @@ impl Positions {
 }
 
 /// Reports that a topic's messages since the client's position are not complete.
-pub(super) fn not_recovered(topic: &Topic, loss: Loss) -> String {
+pub(super) fn not_recovered(topic: &str, reason: &str) -> String {
     let data = serde_json::json!({
-        "topic": topic.as_str(),
+        "topic": topic,
         "missing": null,
         "certain": false,
-        "reason": loss.as_str(),
+        "reason": reason,
     });
     format!("event: gap\ndata: {data}\n\n")
 }
@@ -183,7 +201,7 @@ mod tests {
         assert_eq!(events(&mut several, &kept), format!("id: {a},{b},\ndata: id: x\n\n"));
         assert_eq!(several.line(), format!("id: {a},{b},\n"));
         assert_eq!(events(&mut positions(&["b"]), &kept), format!("id: {b}\ndata: id: x\n\n"));
-        assert_eq!(positions(&["b"]).line(), "", "events without history have no id");
+        assert_eq!(positions(&["b"]).line(), "id: no_history\n");
     }
 
     #[test]

@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 use waxwing_base::types::Topic;
 use waxwing_broker::{
     AuthContext, BrokerError, RateDecision, RemoveError, RemoveFailure, RemoveRequest, View,
-    check_sizes,
+    check_event, check_sizes,
 };
 use waxwing_front::json::Json;
 use waxwing_front::request::{BodyError, read_body};
@@ -24,13 +24,15 @@ use waxwing_pusher::ChannelKind;
 use waxwing_pusher::api::{ApiError, ApiRequest, Attributes, Event, SignedRequest};
 use waxwing_replicator::Query;
 use waxwing_rights::signatures::SignatureScheme;
-use waxwing_router::{ExpectedKeys, NAMES_BYTES_MAX, pace};
+use waxwing_router::{ExpectedKeys, pace};
 
 use super::session::NEWEST;
 use crate::listener::Peer;
 use crate::refusal::Refusal;
 use crate::{FRONT, WebDeps, WebInner};
 
+/// The limit for the names in a list of channels, whose answer is built in one step.
+const CHANNEL_NAMES_BYTES_MAX: usize = 256 << 10;
 /// For this long after `terminate_connections`, older connections can't sign the user in.
 const REFUSE_FOR: Duration = Duration::from_secs(60);
 
@@ -150,10 +152,12 @@ impl PusherApi<'_> {
         // A backend that repeats a refused batch would otherwise repeat its first events.
         let limits = self.auth.limits(&self.deps.limits);
         for Event { name, data, channels, .. } in events {
-            check_sizes(data.len(), name.len(), &limits).map_err(|error| Refusal {
-                message: format!("{}: {error}", channels[0]).into(),
-                ..error.into()
-            })?;
+            check_sizes(data.len(), name.len(), &limits).and(check_event(name)).map_err(
+                |error| Refusal {
+                    message: format!("{}: {error}", channels[0]).into(),
+                    ..error.into()
+                },
+            )?;
         }
         let _expected_keys = self.once.map(|key| self.expect_keys(events, key, limits.topic));
         let (mut confirmations, decision) = (Vec::new(), &mut RateDecision::default());
@@ -205,9 +209,8 @@ impl PusherApi<'_> {
         let _listing = self.auth.lock_listing().await;
         let names =
             self.deps.router.names(self.auth.namespace(), format!("{prefix}*").into()).await;
-        // A node may have cut its list.
-        let bytes: usize = names.iter().map(|name| name.len()).sum();
-        if bytes + self.deps.limits.get().topic > NAMES_BYTES_MAX {
+        let names = names.map_err(|silent| ApiError(503, silent.to_string()))?;
+        if names.iter().map(|name| name.len()).sum::<usize>() > CHANNEL_NAMES_BYTES_MAX {
             let message = "the names of the channels exceed 256 KiB; use a longer filter_by_prefix";
             return Err(ApiError(400, message.into()).into());
         }

@@ -187,7 +187,7 @@ impl SignedSession {
         let Some((payload, later)) = payloads.split_first() else { return Ok(()) };
         let later: Vec<&[u8]> = later.iter().map(|payload| &**payload).collect();
         let event = ClientEvent { topic: &head.topic, event: &head.event, payload, header: None };
-        let options = EventOptions { echo: false, sender: head.member.as_deref() };
+        let options = EventOptions { echo: false, sender: head.member.as_deref(), once: None };
         let deps = &self.shared.deps;
         deps.broker.until_ready().await;
         let sent = self.attached()?.send_event(event, &later, options, deps.clock.now());

@@ -114,6 +114,8 @@ pub struct RefusedRequest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EndedConnection {
     pub client: ClientName,
+    /// The name of the application server. Empty for other clients.
+    pub server: Box<str>,
     /// The name of the client program.
     pub program: Box<str>,
     pub reason: DisconnectReason,
@@ -244,7 +246,7 @@ impl Record for EndedConnection {
             DisconnectReason::ClosedByNode(text) | DisconnectReason::Malformed(text) => text.len(),
             _ => 0,
         };
-        self.client.text_len() + self.program.len() + topics + reason
+        self.client.text_len() + self.server.len() + self.program.len() + topics + reason
     }
 }
 

@@ -157,6 +157,7 @@ fn normal_ends_do_not_displace_errors() {
     let incidents = Incidents::new(Clock::new());
     let end = |n: u64, reason: DisconnectReason| {
         incidents.end(EndedConnection {
+            server: Box::default(),
             client: ClientName { user: format!("user-{n}").into(), ..ClientName::default() },
             program: Box::default(),
             reason,

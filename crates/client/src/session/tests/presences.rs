@@ -40,7 +40,7 @@ fn resumed_session_updates_or_tracks_presences() {
         script.handle(welcomed(2, "b", true, &["a:1", "b:1"]))[2..],
         ["2 update #12 room/alice r1", "2 update #14 room/bob r2", "publishes Some(2)"]
     );
-    assert_eq!(script.handle(refused(2, 12, "not_tracked")), ["2 track #16 room/alice r1"]);
+    assert_eq!(script.handle(refused(2, 12, "not_tracked")), ["2 restore #16 room/alice r1"]);
     // Another session has taken bob over, so the client never tracks him again.
     assert_eq!(
         script.handle(refused(2, 14, "not_owner")),
@@ -61,7 +61,7 @@ fn new_session_tracks_all_presences() {
     script.handle(broke(1));
     script.handle(Input::Connected(id(2)));
     let outputs = script.handle(welcomed(2, "b", false, &["b:1"]));
-    let expected = ["2 track #12 room/alice r1", "2 track #14 room/bob r2", "2 watch #16 room"];
+    let expected = ["2 restore #12 room/alice r1", "2 restore #14 room/bob r2", "2 watch #16 room"];
     assert_eq!(requests(&outputs), expected);
 }
 

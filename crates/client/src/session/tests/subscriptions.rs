@@ -8,6 +8,7 @@ fn rejected_names_are_not_restored() {
     let refused = |names: &[&str], id| {
         let error = ServerError { code: "no".into(), message: String::new(), hint: String::new() };
         let result = |name: &&str| TopicResult {
+            lacks_latest: false,
             topic: (*name).to_owned(),
             confirmed: 0,
             members: 1,
@@ -33,6 +34,7 @@ fn reply_with_many_names_takes_linear_time() {
     let names: Vec<String> = (0..200_000).map(|n| format!("room:{n}")).collect();
     let refused = || ServerError { code: "no".into(), message: String::new(), hint: String::new() };
     let result = |(n, topic): (usize, &String)| TopicResult {
+        lacks_latest: false,
         topic: topic.clone(),
         confirmed: 1,
         members: 1,

@@ -95,6 +95,9 @@ impl Log {
         {
             self.batches.remove(&oldest.last);
             self.journal.note(oldest.last);
+            if log.keeps_keys() {
+                self.evicted_keys.add(&oldest, self.sizes.limits().for_keys());
+            }
         }
         self.sizes.update(topic, log);
         self.schedule(topic);
@@ -182,6 +185,9 @@ impl Log {
         if let Some(oldest) = log.pop() {
             self.batches.remove(&oldest.last);
             self.journal.note(oldest.last);
+            if log.keeps_keys() {
+                self.evicted_keys.add(&oldest, self.sizes.limits().for_keys());
+            }
         }
         self.sizes.update(topic, log);
         if log.batches.is_empty() {

@@ -46,7 +46,7 @@ impl Log {
             let mut items = if has(log) { log.state_of(topic, since) } else { unstored() };
             if let Some(messages) = messages {
                 let after = log.number_before(messages, since).max(messages.last_upto(oldest));
-                items.keys = messages.keys_upto(after);
+                (items.keys, items.unlisted_upto) = log.last_keys(topic, after);
                 let at = messages.index_after(after);
                 next.extend(
                     messages
@@ -54,6 +54,8 @@ impl Log {
                         .get(at)
                         .map(|it| Reverse((it.batch.stamp(), index, at, after))),
                 );
+            } else if has(log) {
+                (items.keys, items.unlisted_upto) = log.last_keys(topic, 0);
             }
             all.push(items);
         }

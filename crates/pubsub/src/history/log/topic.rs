@@ -10,10 +10,6 @@ use super::sizes::{Rank, Size, SizeEntry};
 use super::{Content, Item};
 use crate::Batch;
 use crate::history::stamp::Stamp;
-use crate::once::KeyUse;
-
-/// Number of batches before a read whose keys the reader learns.
-const KEYS_MAX: usize = 200;
 
 /// Up to where messages of a topic may be missing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -45,7 +41,7 @@ pub(super) struct TopicLog {
     pub(super) listed: SizeEntry,
     /// When to look for old messages.
     pub(super) due: Time,
-    has_keys: bool,
+    pub(super) has_keys: bool,
 }
 
 impl LoggedBatch {
@@ -85,6 +81,11 @@ impl TopicLog {
         self.has_keys |= logged.batch.once().is_some();
         self.highest = self.highest.max(logged.batch.stamp());
         self.batches.push_back(logged);
+    }
+
+    /// Whether keys outlast their messages. All nodes receive the keys of latest values.
+    pub(super) const fn keeps_keys(&self) -> bool {
+        self.has_keys && !self.keep.latest
     }
 
     /// Whether the topic has `latest`, and its value is a later message than those here.
@@ -147,12 +148,6 @@ impl TopicLog {
             self.due = ends;
             due.insert((ends, self.listed.id), topic.clone());
         }
-    }
-
-    pub(super) fn keys_upto(&self, number: u64) -> Vec<KeyUse> {
-        let end = if self.has_keys { self.index_after(number) } else { 0 };
-        let batches = self.batches.range(end.saturating_sub(KEYS_MAX)..end);
-        batches.filter_map(|logged| logged.batch.key_use()).collect()
     }
 
     /// Index of the first batch with a higher number.

@@ -39,7 +39,7 @@ fn batch(incarnation: u64, topic: &Topic, first: u64) -> Batch {
 }
 
 async fn publish_kept(registry: &Registry, topic: &Topic, send_queue: Option<&Arc<Mailbox>>) {
-    let publish = KeptPublish { keep: Keep::DEFAULT, user: None };
+    let publish = KeptPublish { keep: Keep::DEFAULT, user: None, keeps_order: false };
     let choose = || send_queue.into_iter().cloned().collect();
     let make = |first| batch(OWN, topic, first);
     registry.publish_kept(topic, 1, NOW, publish, choose, make).await;

@@ -21,7 +21,7 @@ impl WhoRow {
 
     /// The best name that the nodes have for the client.
     pub(super) fn name(&self) -> String {
-        let names = [&self.user, &self.key, &self.address];
+        let names = [&self.user, &self.name, &self.key, &self.address];
         let name = names.into_iter().find(|name| !name.is_empty());
         name.map_or_else(|| "a client".to_owned(), |name| short(name))
     }

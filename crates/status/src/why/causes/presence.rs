@@ -1,6 +1,7 @@
 //! Causes in what the client itself does: whether it is connected, has joined the topic, and reads.
 
 use waxwing_base::glob::matches;
+use waxwing_broker::FOUND_MAX;
 
 use super::{Cause, cluster, credentials, joins, live};
 use crate::why::facts::{ClientRow, Facts};
@@ -207,6 +208,32 @@ pub(super) fn disconnected(facts: &Facts) -> Option<Cause> {
     Some(Cause::error("disconnected", text, step))
 }
 
+/// The user has no connection of its own. Another client, such as a gateway, tracks its presence.
+pub(super) fn tracked_by_other(facts: &Facts) -> Option<Cause> {
+    if facts.present_in.is_empty() {
+        return None;
+    }
+    let present = format!("{} is present in {}", facts.client(), quoted(&facts.present_in));
+    let Some(ClientRow { who, .. }) = facts.nodes.iter().find_map(|it| it.clients.clients.first())
+    else {
+        let text = format!("{present}, but the client that has tracked this presence has left.");
+        return Some(Cause::warning("presence", text, "Wait for the presence to end."));
+    };
+    let text = format!("{present} through {} on node {}.", who.name(), who.node);
+    let topic = argument(&facts.present_in, "TOPIC");
+    let step = format!("Ask about this session: waxwing why {} {topic}", who.session);
+    Some(Cause::ok("presence", text, step))
+}
+
+/// Says that the other causes have seen only some connections of the client.
+pub(super) fn partial(facts: &Facts) -> Option<Cause> {
+    let found = || facts.nodes.iter().map(|node| &node.clients);
+    let seen: u64 = found().map(|it| it.clients.len() as u64).sum();
+    let total: u64 = found().map(|it| it.total).sum();
+    let text = format!("This answer covers the latest {seen} of {} sessions.", number(total));
+    found().any(|it| it.total > FOUND_MAX as u64).then(|| Cause::info("partial", text))
+}
+
 /// No node knows the client: it has never connected, or the nodes have dropped its entries.
 pub(super) fn not_connected(facts: &Facts) -> Option<Cause> {
     if !facts.has_client() || facts.is_known() || facts.silent().next().is_some() {
@@ -216,13 +243,6 @@ pub(super) fn not_connected(facts: &Facts) -> Option<Cause> {
         let (client, other) = (facts.client(), &facts.other_name);
         let text = format!("No node knows {client}, but {} is connected.", quoted(other));
         let step = format!("Ask about this name: waxwing why {}", argument(other, "CLIENT"));
-        return Some(Cause::error("not_connected", text, step));
-    }
-    if !facts.present_in.is_empty() {
-        let (client, topic) = (facts.client(), quoted(&facts.present_in));
-        let text =
-            format!("{client} is present in {topic}, but no connected client has this user name.");
-        let step = "Ask about the session or the address of the client: waxwing sessions list";
         return Some(Cause::error("not_connected", text, step));
     }
     let text = format!("No node knows {}.", facts.client());

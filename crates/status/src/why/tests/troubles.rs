@@ -286,13 +286,14 @@ const TROUBLES: &[(&str, &str, Change, Change)] = &[
         back,
     ),
     (
-        "not_connected",
-        "42 is present in `room:7`, but no connected client has this user name.",
+        "presence",
+        "42 is present in `room:7` through gateway@web-1 on node b.",
         |it| {
-            gone(it);
+            client(it).who.user.clear();
+            client(it).who.name = "gateway@web-1".to_owned();
             it.present_in = "room:7".to_owned();
         },
-        back,
+        |it| it.present_in.clear(),
     ),
     (
         "not_joined",
@@ -401,5 +402,10 @@ fn trouble_is_named_until_it_is_solved() {
         }
         tested.insert(*code);
     }
+    let mut many = healthy();
+    many.nodes[1].clients.total = 2_000;
+    let note = find(&many).pop().unwrap();
+    assert_eq!(note.text, "This answer covers the latest 1 of 2,000 sessions.");
+    tested.insert(&note.code);
     assert_eq!(tested, BTreeSet::from(CODES), "each code has a case");
 }

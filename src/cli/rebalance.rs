@@ -1,0 +1,77 @@
+//! `waxwing rebalance`: spreads the sessions of application servers over the nodes.
+
+use anyhow::Context as _;
+use waxwing_proto::v1;
+use waxwing_status::{RATE_MAX, Rebalance};
+
+use super::Globals;
+use super::admin::Admin;
+use super::failure::Hinted;
+use super::output::{Mark, Table, counted, escape_line, json, line, print_notice, thousands};
+use super::service::status_error;
+
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "A gRPC client moves as in a drain, and loses no message. Pages and Redis clients stay where they are.\n\nExamples:\n  waxwing rebalance --dry-run\n  waxwing rebalance --rate 100"
+)]
+pub struct RebalanceArgs {
+    /// Show the plan, and move nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Sessions that leave each node in a second.
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=i64::from(RATE_MAX)))]
+    rate: u32,
+}
+
+pub(super) async fn run(args: RebalanceArgs, globals: &Globals) -> anyhow::Result<()> {
+    let RebalanceArgs { dry_run, rate } = args;
+    let admin = Admin::connect(globals).await?;
+    let request = v1::RebalanceRequest { dry_run, rate };
+    let mut responses = admin.call("rebalance", admin.client().rebalance(request)).await?;
+    let report = loop {
+        let response = responses.message().await.map_err(status_error)?;
+        let response = response.context("the node has stopped; run the command again")?;
+        let report: Rebalance = serde_json::from_str(&response.json).context("read the plan")?;
+        if report.is_done {
+            break report;
+        }
+        if report.requested > 0 {
+            print_notice(globals, &format!("moving {} of {}", report.requested, report.planned));
+        }
+    };
+    if globals.wants_json() {
+        json(&report)?;
+    } else {
+        line(&draw(&report, dry_run))?;
+    }
+    match report.returned.values().sum() {
+        0 => Ok(()),
+        returned => Err(Hinted {
+            what: format!("{} did not move, or came back", counted(returned, "session")),
+            hint: "check that these clients reach the gRPC addresses of `waxwing members`"
+                .to_owned(),
+        }
+        .into()),
+    }
+}
+
+fn draw(report: &Rebalance, is_dry_run: bool) -> String {
+    let head = ["NODE", "SESSIONS", "EVEN SHARE", "AFTER"];
+    let mut table = Table::new(&head[..if is_dry_run { 3 } else { 4 }]);
+    for node in &report.nodes {
+        let after = (!is_dry_run).then(|| node.after.map_or_else(|| "-".to_owned(), thousands));
+        let cells = [node.name.clone(), thousands(node.before), thousands(node.share)];
+        table.row(cells.into_iter().chain(after), Mark::Plain);
+    }
+    let moved = report.requested.saturating_sub(report.returned.values().sum());
+    let outcome = match counted(report.planned, "session") {
+        _ if report.planned == 0 => "the load is even".to_owned(),
+        planned if is_dry_run => format!("{planned} would move"),
+        planned => format!("moved {} of {planned}", thousands(moved)),
+    };
+    let skipped = report.skipped.iter().map(|it| format!("skipped {}: {}", it.name, it.reason));
+    let returned = report.returned.iter();
+    let returned = returned.map(|(name, it)| format!("came back: {} of {name}", thousands(*it)));
+    let notes = skipped.chain(returned).map(|note| escape_line(&note));
+    Vec::from_iter([table.render(), outcome].into_iter().chain(notes)).join("\n")
+}
