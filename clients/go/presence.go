@@ -211,7 +211,7 @@ func (c *Client) restoreWatches(s *stream) {
 func (c *Client) restorePresence(s *stream, name presenceName, isUpdate bool) {
 	track := c.presences.tracked[name]
 	repeated := proto.Clone(track).(*pb.TrackRequest)
-	repeated.Restores = !isUpdate
+	repeated.Restores = true
 	r := s.restore(trackRequest(repeated, isUpdate), func(reply *pb.Reply) {
 		switch code := reply.Error.GetCode(); {
 		case code == "" || code == "older_revision" || c.presences.tracked[name] != track:

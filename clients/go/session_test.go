@@ -48,7 +48,7 @@ func (c script) answer(s *stream, refusal *pb.Error) (kinds []string) {
 		message := frame.Requests[0].ProtoReflect()
 		kind := message.WhichOneof(message.Descriptor().Oneofs().ByName("kind"))
 		name, request := string(kind.Name()), frame.Requests[0]
-		if request.GetTrack().GetRestores() || request.GetUpdate().GetRestores() {
+		if request.GetTrack().GetRestores() {
 			name = "restore"
 		}
 		kinds = append(kinds, name)

@@ -198,7 +198,8 @@ fn messages(answer: &Answer) -> Table {
     table
 }
 
-/// The user, else the server, else the key. A client can have none. Names a namespace other than `default`.
+/// The user, else the server, else the key. A client can have none. Names a namespace other than
+/// `default`.
 fn name(who: &WhoRow) -> String {
     let name = [&who.user, &who.name].into_iter().find(|name| !name.is_empty());
     let name = or_none(name.unwrap_or(&who.key));

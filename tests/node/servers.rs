@@ -163,3 +163,20 @@ async fn rebalance_reports_sessions_that_came_back() {
     let output = cluster.cli("a", &["rebalance"]).await.expect_code(1);
     assert!(output.stdout.contains("moved 0 of 6 sessions\ncame back: 6 of gateway"), "{output:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rebalance_refuses_a_namespace_and_a_second_run() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let a = cluster.node("a");
+    let _clients = join_all((0..120).map(|_| named(&a, "gateway"))).await;
+    cluster.cli("a", &["rebalance", "-n", "shop"]).await.expect_error(1, "leave out -n");
+    let (sender, mut reports) = tokio::sync::mpsc::channel(100);
+    let second = async move {
+        reports.recv().await;
+        cluster.cli("b", &["rebalance"]).await.expect_error(1, "another rebalance is running");
+        cluster
+    };
+    let (_, cluster) = tokio::join!(a.status().rebalance(false, 1, sender), second);
+    let report = cli_json(&cluster, "b", &["rebalance", "--rate", "1000"]).await;
+    assert_eq!(column(&report, "after"), [60, 60]);
+}

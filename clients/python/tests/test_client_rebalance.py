@@ -109,3 +109,18 @@ async def test_member_stays_if_the_target_refuses(
         await client.request(topic)
         assert await rebalance(client, second) == [second, second, first]
         assert (await client.request(topic, "back")).text == "back"
+
+
+@scenario
+async def test_slow_target_loses_to_no_other_node(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (first, second, _), start = cluster.grpc, Attachment.connect
+
+    def connect_late(stream: Attachment) -> None:
+        asyncio.get_running_loop().call_later(0.6 if stream.address == second else 0, start, stream)
+
+    async with connect(first) as client, client.serve(topic := new_topic(), lambda it: it.data):
+        await client.request(topic)
+        monkeypatch.setattr(Attachment, "connect", connect_late)
+        assert await rebalance(client, second) == [second] * 3

@@ -186,7 +186,7 @@ impl Client {
             info: Arc::clone(&connection_info),
             client: options.client,
             name: options.name,
-            lines: Arc::default(),
+            transports: Arc::default(),
         };
         let groups = Arc::new(Groups::new(dialer, Arc::clone(&event_queue), reporter.clone()));
         let client =

@@ -28,13 +28,13 @@ use crate::catch_up::CatchUp;
 use crate::connect::{self, Connector, error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::handles::{HandleId, Router};
-use crate::line::Line;
 use crate::one_task::OneTask;
 use crate::queries::{Queries, QueryChannel};
 use crate::request_queue::RequestQueue;
 use crate::round::Try;
 use crate::scan::Batch;
 use crate::session_stream::{PROXY_CLOSES, SessionStream};
+use crate::transport::Transport;
 use crate::unconfirmed::Reporter;
 
 type SubscribeAnswer = oneshot::Sender<Result<Vec<TopicResult>, ClientError>>;
@@ -519,7 +519,7 @@ impl Attachment {
             Stream::Connecting(connecting) => match ready!(connecting.as_mut().poll(cx)) {
                 Ok((stream, channel)) => {
                     let channel =
-                        QueryChannel { channel, arrivals: Arc::clone(&stream.line.arrivals) };
+                        QueryChannel { channel, arrivals: Arc::clone(&stream.transport.arrivals) };
                     (self.frame_max, self.channel) = (stream.frame_max(), Some(channel));
                     self.stream = Stream::Open(Box::new(stream));
                     return Poll::Ready(Signal::Connected(self.id));
@@ -544,9 +544,9 @@ impl Driver {
         let source = request_queue.source(id, Arc::clone(&self.publish_queue));
         let has_proxy = self.has_proxy;
         let connecting = async move {
-            let line = Arc::new(Line::new(&to, &options, Some(OneTask::default()))?);
-            let stream = SessionStream::reach(&to, &options, source, line).await?;
-            let mut channel = stream.line.channel().await?;
+            let transport = Arc::new(Transport::new(&to, &options, Some(OneTask::default()))?);
+            let stream = SessionStream::reach(&to, &options, source, transport).await?;
+            let mut channel = stream.transport.channel().await?;
             if has_proxy && let Ok(endpoint) = connect::endpoint(&to.address, options.timeout) {
                 channel = Connector::new(options.tls.as_ref()).connect_lazily(&endpoint);
             }

@@ -62,7 +62,6 @@ mod handles;
 mod idle_timeout;
 mod inbox;
 mod lease;
-mod line;
 mod liveness;
 mod message;
 mod one_task;
@@ -91,6 +90,7 @@ mod tests;
 #[doc(hidden)]
 pub mod tls;
 mod token;
+mod transport;
 mod unconfirmed;
 
 pub use client::{Client, Confirmation, Events, Options};

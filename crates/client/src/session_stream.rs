@@ -16,11 +16,11 @@ use waxwing_proto::frames::FrameSource;
 use crate::codec::{self, ServerEvent};
 use crate::connect;
 use crate::dial_options::{DIAL_MAX, DialOptions};
-use crate::line::Line;
 use crate::liveness::{Liveness, Pinging, Pings};
 use crate::reader::Reader;
 use crate::round::Try;
 use crate::session::GoAway;
+use crate::transport::Transport;
 
 /// The reason of a move after a GOAWAY of HTTP/2.
 pub(crate) const PROXY_CLOSES: &str = "the proxy closes the connection";
@@ -34,7 +34,7 @@ const FLUSH_PROXY: Duration = Duration::from_millis(500);
 pub(crate) struct SessionStream {
     reader: Reader,
     pings: Arc<Pings>,
-    pub(crate) line: Arc<Line>,
+    pub(crate) transport: Arc<Transport>,
     /// Set by the welcome.
     liveness: Option<Liveness>,
     has_go_away: bool,
@@ -50,12 +50,12 @@ impl SessionStream {
         to: &Try,
         options: &DialOptions,
         source: impl FrameSource + Unpin,
-        line: Arc<Line>,
+        transport: Arc<Transport>,
     ) -> Result<Self, Status> {
         let pings = Pings::new();
         let source = Pinging { source, pings: Arc::clone(&pings) };
         let opening = Box::pin(async {
-            let channel = line.channel().await?;
+            let channel = transport.channel().await?;
             let mut metadata = options.metadata();
             metadata.insert(EARLY_FRAME_HEADER, 1.into());
             let mut response = pin!(connect::open(channel, &metadata, source));
@@ -66,14 +66,14 @@ impl SessionStream {
             response.await
         });
         let limit = if to.repeat == 0 { options.timeout } else { options.timeout.min(DIAL_MAX) };
-        let late = |_| Err(line.too_late());
+        let late = |_| Err(transport.too_late());
         let opened = timeout(limit, opening).await.unwrap_or_else(late);
-        let reader = opened.inspect_err(|_| line.retire())?;
+        let reader = opened.inspect_err(|_| transport.retire())?;
         let (liveness, failure) = (None, None);
         Ok(Self {
             reader,
             pings,
-            line,
+            transport,
             liveness,
             has_go_away: false,
             follows_proxy: false,
@@ -111,7 +111,7 @@ impl SessionStream {
     ) -> Poll<Option<Result<(), Status>>> {
         let read = ready!(self.poll_frames(cx, is_paused, events));
         if self.has_go_away || matches!(read, Some(Err(_))) {
-            self.line.retire();
+            self.transport.retire();
         }
         Poll::Ready(read)
     }
@@ -124,11 +124,11 @@ impl SessionStream {
     ) -> Poll<Option<Result<(), Status>>> {
         self.failure.take().map_or(Ok(()), Err)?;
         if let Some(liveness) = &mut self.liveness {
-            liveness.check(cx, !is_paused, &self.line.arrivals)?;
+            liveness.check(cx, !is_paused, &self.transport.arrivals)?;
         }
         let is_read = !is_paused || self.pings.is_awaited();
         let run = if is_read { self.reader.poll_run(cx) } else { Poll::Pending };
-        if run.is_pending() && self.follows_proxy && self.line.arrivals.has_go_away(cx) {
+        if run.is_pending() && self.follows_proxy && self.transport.arrivals.has_go_away(cx) {
             (self.has_go_away, self.follows_proxy) = (true, false);
             let go_away = GoAway { reason: PROXY_CLOSES.to_owned(), endpoints: Vec::new() };
             events.push(ServerEvent::GoAway(go_away));
@@ -148,7 +148,7 @@ impl SessionStream {
             ServerEvent::Welcome(_) => {
                 self.liveness = Some(Liveness::new(Arc::clone(&self.pings)));
                 // A proxy that allows one call for each connection would cause endless moves.
-                self.follows_proxy = !self.line.arrivals.has_go_away(cx);
+                self.follows_proxy = !self.transport.arrivals.has_go_away(cx);
             }
             ServerEvent::Reply(reply) => return !self.pings.on_reply(reply.id),
             ServerEvent::GoAway(_) => {

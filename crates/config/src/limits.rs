@@ -148,7 +148,7 @@ limits! {
 
     web_events: usize = 100, unit "events per second",
         about "Events that one browser's connection sends in a second.",
-        at_limit "the next one is refused with `too_many_events`.",
+        at_limit "the next one is refused with `too_many_events`. An event with an idempotency key waits.",
         setting count(1..=1_000_000);
 
     web_bytes: usize = 1 << 20, unit "bytes per second",

@@ -145,7 +145,8 @@ pub(super) fn request(bytes: Bytes) -> Result<(u64, Result<Decoded, BrokerError>
             Ok(SessionRequest::Track(verb, presence::track(request)))
         }
         Some(RequestKind::Update(request)) => {
-            Ok(SessionRequest::Track(Verb::Update, presence::track(request)))
+            let verb = if request.restores { Verb::Restore } else { Verb::Update };
+            Ok(SessionRequest::Track(verb, presence::track(request)))
         }
         Some(RequestKind::Untrack(request)) => {
             presence::untrack(request).map(SessionRequest::Untrack)

@@ -1,8 +1,8 @@
 //! Teaches this node the idempotency keys that a read does not list.
 //!
 //! A client that returns has messages that this node has never seen, and must not receive their
-//! repeats. A read lists the keys of the last 200 messages of each log. This node requests the other
-//! keys of the last 5 minutes once, for all readers of the topic.
+//! repeats. A read lists the keys of the last 200 messages of each log. This node requests the
+//! other keys of the last 5 minutes once, for all readers of the topic.
 //!
 //! Invariant: a read with a position is answered only after the keys of all its logs are known.
 
@@ -50,7 +50,7 @@ impl HistoryService {
                 continue;
             }
             // `learn_keys` skips later messages, because they arrive by themselves.
-            let arrived = self.registry.position(topic).get(*start).unwrap_or(u64::MAX);
+            let Some(arrived) = self.registry.position(topic).get(*start) else { continue };
             let Some(upto) = self.learn_from(&source, learned).await else { return false };
             self.learned_keys.0.lock().insert(source, (upto.min(arrived), self.clock.unix_ms()));
         }

@@ -8,6 +8,7 @@ use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
+use futures_util::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use waxwing_base::history_rules::Keep;
@@ -29,6 +30,8 @@ use super::sharing::{Group, Request, Steps, group};
 use super::summaries::Summaries;
 use crate::HistoryService;
 
+/// Calls for unlisted keys that run at the same time. All other reads wait for them.
+const KEY_CALLS_AT_ONCE: usize = 128;
 /// Topics of one call. Answers end earlier if they become too large.
 const TOPICS_MAX: usize = 1_000;
 /// Size of an answer. It must fit into a frame of a link.
@@ -252,13 +255,23 @@ impl HistoryService {
                 _ => answers.is_incomplete = true,
             }
         }
+        let mut learning = Vec::new();
         for (name, place, parts) in found {
             let Some(all) = answers.topics.get_mut(place) else { continue };
             let Group { topic, since, .. } = groups[place];
-            if !matches!(since, Since::Position(_))
-                || self.learn_unlisted(name, topic, &parts).await
-            {
+            let has_unlisted = parts.iter().any(|part| part.items.unlisted_upto > 0);
+            if has_unlisted && matches!(since, Since::Position(_)) {
+                learning.push(async move {
+                    (self.learn_unlisted(name, topic, &parts).await, place, parts)
+                });
+            } else {
                 all.extend(parts);
+            }
+        }
+        let mut learning = stream::iter(learning).buffered(KEY_CALLS_AT_ONCE);
+        while let Some((is_learned, place, parts)) = learning.next().await {
+            if is_learned {
+                answers.topics[place].extend(parts);
             } else {
                 answers.is_incomplete = true;
             }

@@ -480,8 +480,9 @@ pub struct TrackRequest {
     /// the client numbers the changes of each presence from 1; 0: the node does
     #[prost(uint64, tag = "5")]
     pub revision: u64,
-    /// Only for `track`: the client repeats an earlier track after a reconnect. If another session has
-    /// the presence, that session keeps it, and this one receives it when the other one ends it.
+    /// The client repeats an earlier track after a reconnect. If another session has the presence,
+    /// that session keeps it, and this one receives it when the other one ends it. With this, `update`
+    /// acts like `track`. Nodes of 0.7.0 ignore it.
     #[prost(bool, tag = "6")]
     pub restores: bool,
 }

@@ -30,6 +30,8 @@ use super::{Router, RouterHandle};
 const PAGE_WAIT: Duration = Duration::from_secs(3);
 /// A request is repeated after this time, because a busy member drops it.
 const ANSWER_WAIT: Duration = Duration::from_secs(1);
+/// A node of 0.7.0 ends its search after this time.
+const OLD_SEARCH_MAX: Duration = Duration::from_millis(300);
 /// The pause while a member has no link.
 const LINK_PAUSE: Duration = Duration::from_millis(50);
 /// Approximate limit for the names in a page, in bytes.
@@ -41,7 +43,9 @@ const GLOBS_AT_ONCE: usize = 1_000;
 
 /// A live member has not sent all its names, so the list would be incomplete.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("node {0} has not listed all its channels; try again, and see: waxwing status")]
+#[error(
+    "node {0} has not listed all its channels; try again or use a narrower pattern, and see: waxwing status"
+)]
 pub struct SilentMember(NodeName);
 
 /// The names that a list has so far.
@@ -118,7 +122,7 @@ impl Router {
             let request = self.requests.names.issue();
             request.expect(name);
             wanted.ticket = request.number;
-            let message = Control::NamesWanted(wanted.clone());
+            let (message, asked) = (Control::NamesWanted(wanted.clone()), self.clock.now());
             let is_sent = self.peers.find(name).is_some_and(|peer| {
                 peer.state.lock().out.as_ref().is_some_and(|up| up.source.send(&message))
             });
@@ -128,10 +132,11 @@ impl Router {
             }
             let wait = ANSWER_WAIT + self.membership.margin();
             let mut answers = request.answers(std::slice::from_ref(name), wait).await;
-            if let Some((_, Some(((names, next), _)))) = answers.pop() {
-                // A node of 0.7.0 sends one page, which ends before the limit.
+            if let Some((_, Some(((names, next), answered)))) = answers.pop() {
+                // A node of 0.7.0 sends one page, which ends at a limit of size or time.
                 let bytes: usize = names.iter().map(Bytes::len).sum();
-                let is_last = bytes + self.limits.get().topic <= PAGE_BYTES;
+                let is_last = bytes + self.limits.get().topic <= PAGE_BYTES
+                    && answered.since(asked) < OLD_SEARCH_MAX + self.membership.margin();
                 return Some(NamesPage { names, next: next.or(is_last.then(Bytes::new))? });
             }
         }

@@ -363,7 +363,7 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
     }
 }
 
-/// Says that a list of problems has reached its limit.
+/// Reports that a list of problems has reached its limit.
 fn unlisted(database: &DatabaseInputs, overview: &DatabaseOverview) -> Vec<DetectedProblem> {
     let DatabaseOverview { outages, unknown_kinds, blocked_topics, .. } = overview;
     let late = without_worker(overview).count();

@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use waxwing_base::types::Time;
 use waxwing_broker::{MOVE_MAX, Movable, MoveRequest};
 use waxwing_membership::{Member, MemberState};
 
@@ -21,8 +23,14 @@ const RATE: u32 = 20;
 pub const RATE_MAX: u32 = 1_000;
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 const STEP: Duration = Duration::from_secs(1);
+/// A run whose node has died blocks other runs for this time.
+const CLAIM: Duration = Duration::from_secs(15);
 /// The interval of the checks whether all sessions have left.
 const CHECK: Duration = Duration::from_millis(200);
+
+/// The run that has reserved the cluster, and until when. Only the first node by name has one.
+#[derive(Debug, Default)]
+pub(super) struct ActiveRun(Mutex<(String, Time)>);
 
 /// The JSON document of `waxwing rebalance`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +45,9 @@ pub struct Rebalance {
     pub requested: u64,
     /// The part of `requested` that is on its old node again, or still, by the name of the server.
     pub returned: BTreeMap<String, u64>,
+    /// Whether this run has done nothing, because another one is active.
+    pub is_refused: bool,
+    /// Whether this is the last document of the run, also of a dry one.
     pub is_done: bool,
 }
 
@@ -55,6 +66,11 @@ pub struct NodeShare {
 #[serde(rename_all = "snake_case")]
 pub(super) enum MoveCall {
     Count,
+    /// Reserves the cluster for a run, or ends that.
+    Claim {
+        run: String,
+        is_active: bool,
+    },
     /// As in `MoveRequest`.
     Move {
         after: u64,
@@ -76,7 +92,9 @@ pub(super) struct MoveReply {
     count: u64,
     next: u64,
     leaving: u64,
-    /// The turn of the last attachment that should move.
+    /// Whether another run has reserved the cluster.
+    is_taken: bool,
+    /// The rank of the last attachment that should move.
     last: Option<u64>,
     /// The sessions that the call has returned, by name.
     names: BTreeMap<String, u64>,
@@ -133,9 +151,16 @@ impl StatusHandle {
             let members = self.shared.deps.membership.members();
             let mut report = Rebalance::default();
             let (members, mut sources) = self.plan(members.iter().collect(), &mut report).await;
-            report.is_done = is_dry_run;
-            if is_dry_run {
-                _ = reports.send(report).await;
+            let deps = &self.shared.deps;
+            let run = format!("{} {:?}", deps.node.name, deps.clock.now());
+            let claim = async |is_active| {
+                let call = MoveCall::Claim { run: run.clone(), is_active };
+                let Some(first) = members.first() else { return true };
+                !self.call_moves(first, call).await.is_ok_and(|reply| reply.is_taken)
+            };
+            report.is_refused = !is_dry_run && !claim(true).await;
+            if is_dry_run || report.is_refused {
+                _ = reports.send(Rebalance { is_done: true, ..report }).await;
                 return;
             }
             while reports.send(report.clone()).await.is_ok()
@@ -145,7 +170,12 @@ impl StatusHandle {
                     tokio::time::sleep(STEP).await;
                 }
                 let steps = sources.iter_mut().map(|source| self.step(source, rate.into()));
-                report.skipped.extend(join_all(steps).await.into_iter().filter_map(Result::err));
+                for silent in join_all(steps).await.into_iter().filter_map(Result::err) {
+                    if report.skipped.iter().all(|other| other.name != silent.name) {
+                        report.skipped.push(silent);
+                    }
+                }
+                claim(true).await;
                 report.requested = sources.iter().flat_map(|it| it.requested.values()).sum();
             }
             for returned in join_all(sources.iter().map(|source| self.finish(source))).await {
@@ -153,6 +183,7 @@ impl StatusHandle {
                     *report.returned.entry(name).or_default() += sessions;
                 }
             }
+            claim(false).await;
             let counts = members.iter().map(|member| self.call_moves(member, MoveCall::Count));
             for (node, reply) in report.nodes.iter_mut().zip(join_all(counts).await) {
                 node.after = reply.ok().map(|reply| reply.count);
@@ -269,10 +300,18 @@ impl StatusHandle {
         let (broker, mut reply) = (&self.shared.deps.broker, MoveReply::default());
         match call {
             MoveCall::Count => {}
+            MoveCall::Claim { run, is_active } => {
+                let (mut active, now) =
+                    (self.shared.active_run.0.lock(), self.shared.deps.clock.now());
+                reply.is_taken = active.0 != run && now < active.1;
+                if !reply.is_taken {
+                    *active = (run, if is_active { now + CLAIM } else { now });
+                }
+            }
             MoveCall::Move { after, until, most, keep, address } => {
                 let request = MoveRequest { after, until, most, keep, address };
-                for (turn, name) in broker.move_sessions(&request) {
-                    reply.last = Some(turn);
+                for (rank, name) in broker.move_sessions(&request) {
+                    reply.last = Some(rank);
                     *reply.names.entry(name).or_default() += 1;
                 }
             }

@@ -990,6 +990,23 @@ def first_restoring_client_passes_its_presence_on(run: Run) -> None:
 
 
 @scenario
+def moving_client_waits_for_its_presence(run: Run) -> None:
+    """The client's new node can't know which of the two clients has the user."""
+    a, b = run.start("ab")
+    new = run.near_client(a)
+    old = run.near_client(b)
+    old("watch room")
+    track_ann_and(new, "cat")
+    old.expect("joined room cat")
+    track_ann_and(old, "bob")
+    new("watch room")
+    new.expect("joined room bob")
+    during_drain(a, lambda: new("update own moving"))
+    new("update own moved")
+    ann_stays_with(new, old, old)
+
+
+@scenario
 def newest_handle_owns_a_presence(run: Run) -> None:
     (a,) = run.start("a")
     client = run.client(a)

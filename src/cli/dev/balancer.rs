@@ -4,7 +4,8 @@
 //! - Long polling stays on its node while that node serves, because its sessions live there.
 //! - The windows of the demo are spread over the nodes.
 //! - The status page has a prefix, and comes from the HTTP port of a node.
-//! - Without a node, the balancer serves the demo's files itself, so that its buttons can start one.
+//! - Without a node, the balancer serves the demo's files itself, so that its buttons can start
+//!   one.
 //!
 //! Invariants:
 //!

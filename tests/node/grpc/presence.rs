@@ -355,7 +355,7 @@ async fn slow_watcher_gets_new_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn restored_presence_stays_until_both_sessions_end_it() {
+async fn restored_presence_outlasts_first_end() {
     let cluster = Cluster::start(&["a", "b"]).await;
     let open = async |name| {
         Session::open(&Caller::default(), &cluster.node(name), v1::Hello::default()).await.unwrap()
@@ -371,7 +371,10 @@ async fn restored_presence_stays_until_both_sessions_end_it() {
         sessions[0].tracked(Kind::Track(track(key, "live", 1))).await;
         assert_eq!(summary(&watcher.presence().await), [format!("+{key}live!")]);
         let restore = v1::TrackRequest { restores: true, ..track(key, "old", 7) };
-        sessions[1].tracked(Kind::Track(restore)).await;
+        // A resumed session sends an update.
+        sessions[1]
+            .tracked(if node == "a" { Kind::Track(restore) } else { Kind::Update(restore) })
+            .await;
 
         sessions[first_to_end].tracked(untrack(key)).await;
         if first_to_end == 0 {

@@ -194,7 +194,7 @@ async fn repeat_is_dropped_after_many_later_messages() {
         }
         let (_client, mut events) = cluster.subscriber("a", "orders").await;
         for key in (0..300).map(|n| n.to_string()) {
-            publish(&cluster.node("a"), "orders", &key).await;
+            assert_eq!(publish(&cluster.node("a"), "orders", &key).await["copies"], 2);
         }
         texts(&mut events, 300).await;
         cluster.kill("a").await;
@@ -203,11 +203,15 @@ async fn repeat_is_dropped_after_many_later_messages() {
         for key in (0..=300).map(|n| n.to_string()) {
             publish(&cluster.node("b"), "orders", &key).await;
         }
+        let mut others = Vec::new();
         let first = loop {
-            if let Event::Messages(batch) = next().await {
-                break batch.messages().next().unwrap().payload().to_vec();
+            match next().await {
+                Event::Messages(batch) => {
+                    break batch.messages().next().unwrap().payload().to_vec();
+                }
+                other => others.push(other),
             }
         };
-        assert_eq!(first, b"300", "{messages} kept");
+        assert_eq!(String::from_utf8_lossy(&first), "300", "{messages} kept, after {others:?}");
     }
 }

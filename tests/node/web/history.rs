@@ -294,6 +294,20 @@ async fn repeated_event_of_a_page_arrives_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn reply_to_keyed_event_waits_for_its_copy() {
+    const DELAY: Duration = Duration::from_millis(300);
+    let cluster = Cluster::proxied(["a", "b"].map(config)).await;
+    let a = cluster.node("a");
+    let mut page = Browser::connect(&a, &token("ann")).await;
+    join(&mut page, ROOM, json!({ "watch": "none" })).await;
+    cluster.connections("a", "b").delay(DELAY);
+    cluster.connections("b", "a").delay(DELAY);
+    let began = a.clock().now();
+    send_once(&mut page, "k1", 1).await;
+    assert!(a.clock().now().since(began) >= DELAY);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backend_can_not_close_the_channels_of_pages() {
     let node = start(|_| ()).await;
     let backend = backend(&node).await;

@@ -81,8 +81,8 @@ export class Presences {
    * Tracks and watches again on a new attachment. The watches wait for the answers to the tracks,
    * because an earlier snapshot could lack these presences.
    *
-   * In a resumed session it sends updates. They fail if another session has taken the presence over,
-   * so this one does not take it back. A track with `restores` waits on the node in that case.
+   * With `restores`, a request takes no presence from another session. Nodes of 0.7.0 ignore this mark,
+   * so a resumed session sends updates.
    */
   async restore(attachment: Attachment, isResumed: boolean, onRefused: OnRefused): Promise<void> {
     const repeated = [...this.answered.values()].map(({ untrack }) => untrack);
@@ -118,7 +118,8 @@ export class Presences {
     onRefused: OnRefused,
   ): Promise<void> {
     try {
-      await attachment.ask(isUpdate ? { update: track } : { track: { ...track, restores: true } });
+      const restoring = { ...track, restores: true };
+      await attachment.ask(isUpdate ? { update: restoring } : { track: restoring });
     } catch (error) {
       // Another request may have changed or ended the presence, and reports that.
       if (error instanceof Unsent || this.tracked.get(nameOf(track)) !== track) return;

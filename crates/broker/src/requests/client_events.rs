@@ -97,17 +97,9 @@ impl Attachment {
     /// The events that go to the topic, and that its history keeps. `None` if there are none, or if
     /// the topic has `latest`, where a late repeat would replace a newer value.
     pub fn repeatable_events(&self, topic: &Topic) -> Option<RepeatableEvents> {
-        let (auth, router) = (&self.info.auth, &self.shared.router);
-        router.kept(topic, None).filter(|kept| !kept.keep.latest)?;
-        let rules = auth.usage().map(|usage| usage.rules());
-        let is_repeatable = |event: &str| {
-            let route = |rules: &TopicRules| {
-                matches!(rules.event_route(topic.name(), event), EventRoute::Topic)
-            };
-            let message = Messages::of_event(event, [&b""[..]]);
-            rules.as_ref().is_none_or(|rules| rules.as_deref().is_some_and(route))
-                && router.kept_messages(topic, &message, None).is_some()
-        };
+        self.shared.router.kept(topic, None)?;
+        let rules = self.info.auth.usage().map(|usage| usage.rules());
+        let is_repeatable = |event: &str| self.is_repeatable_in(topic, event);
         let are_others_repeatable = is_repeatable(UNNAMED_EVENT);
         let named = rules.iter().flatten().flat_map(|rules| rules.named_events(topic.name()));
         let exceptions = named.filter(|event| is_repeatable(event) != are_others_repeatable);
@@ -116,6 +108,22 @@ impl Attachment {
             return Some(RepeatableEvents::Except(exceptions));
         }
         (!exceptions.is_empty()).then_some(RepeatableEvents::Only(exceptions))
+    }
+
+    /// Whether `repeatable_events` includes this event.
+    pub fn is_repeatable(&self, topic: &str, event: &str) -> bool {
+        let topic = self.shared.router.hasher().topic(self.auth().namespace(), topic, usize::MAX);
+        topic.is_ok_and(|topic| self.is_repeatable_in(&topic, event))
+    }
+
+    fn is_repeatable_in(&self, topic: &Topic, event: &str) -> bool {
+        let (router, rules) = (&self.shared.router, self.info.auth.usage().map(|it| it.rules()));
+        let is_for_topic = |rules: &TopicRules| {
+            matches!(rules.event_route(topic.name(), event), EventRoute::Topic)
+        };
+        rules.is_none_or(|rules| rules.as_deref().is_some_and(is_for_topic))
+            && router.kept(topic, None).is_some_and(|kept| !kept.keep.latest)
+            && router.kept_messages(topic, &Messages::of_event(event, [&b""[..]]), None).is_some()
     }
 }
 

@@ -32,23 +32,23 @@ pub(crate) struct Servers {
     pub(crate) by_session: BTreeMap<SessionId, Arc<Server>>,
     pub(crate) by_attachment: BTreeMap<AttachmentId, Arc<Server>>,
     /// The attachments that follow a GOAWAY without a loss.
-    movable: BTreeMap<Turn, (AttachmentId, Arc<Server>)>,
+    movable: BTreeMap<Rank, (AttachmentId, Arc<Server>)>,
     /// The part of `movable` that has been requested to move.
-    leaving: BTreeSet<Turn>,
+    leaving: BTreeSet<Rank>,
 }
 
 /// The place of an attachment in the order of moves.
-type Turn = u64;
+type Rank = u64;
 
 /// Mixes old and new attachments. The oldest ones are often of one kind, such as all subscribers.
-const fn turn(id: AttachmentId) -> Turn {
+const fn rank(id: AttachmentId) -> Rank {
     id.0.wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }
 
 impl Servers {
     pub(crate) fn remove_attachment(&mut self, id: AttachmentId) -> Option<Arc<Server>> {
-        self.movable.remove(&turn(id));
-        self.leaving.remove(&turn(id));
+        self.movable.remove(&rank(id));
+        self.leaving.remove(&rank(id));
         self.by_attachment.remove(&id)
     }
 }
@@ -80,7 +80,7 @@ pub struct Movable {
 /// Selects attachments to move.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MoveRequest {
-    /// Continues after this turn. 0 at first.
+    /// Continues after this rank. 0 at first.
     pub after: u64,
     /// Only attachments with a lower number.
     pub until: u64,
@@ -102,7 +102,7 @@ impl Attachment {
         let server = Arc::new(Server { name, group: OnceLock::new() });
         let mut table = self.shared.table.lock();
         if can_move {
-            table.servers.movable.insert(turn(self.id()), (self.id(), server.clone()));
+            table.servers.movable.insert(rank(self.id()), (self.id(), server.clone()));
         }
         // An operator may have ended the session since its welcome.
         if self.info.auth.subject().is_none() && table.clients.contains_key(&self.session()) {
@@ -165,7 +165,7 @@ impl Broker {
         }
     }
 
-    /// Requests clients to move, and returns the turn and the name of each. A client with a
+    /// Requests clients to move, and returns the rank and the name of each. A client with a
     /// backlog stays, because its move would end before it has read all.
     pub fn move_sessions(&self, request: &MoveRequest) -> Vec<(u64, String)> {
         let MoveRequest { after, until, most, keep, address } = request;
@@ -175,12 +175,12 @@ impl Broker {
         while (moved.len() as u64) < *most {
             let table = self.shared.table.lock();
             let mut later = table.servers.movable.range((Excluded(after), Unbounded));
-            let Some((&turn, (id, server))) = later.find(|(_, (id, _))| id.0 < *until) else {
+            let Some((&rank, (id, server))) = later.find(|(_, (id, _))| id.0 < *until) else {
                 break;
             };
             let (name, state) = (server.name.to_string(), table.attachments[id].clone());
             drop(table);
-            after = turn;
+            after = rank;
             let mailbox = state.mailbox.report();
             if mailbox.bytes > mailbox.limit / 8 {
                 continue;
@@ -190,10 +190,10 @@ impl Broker {
             if (movable.len() - leaving.len()) as u64 <= *keep {
                 break;
             }
-            if movable.contains_key(&turn) && leaving.insert(turn) {
+            if movable.contains_key(&rank) && leaving.insert(rank) {
                 drop(table);
                 state.encoder.go_away(&away).map(|event| state.mailbox.push_event(event));
-                moved.push((turn, name));
+                moved.push((rank, name));
             }
         }
         moved
@@ -206,7 +206,7 @@ impl Broker {
         let stayed = std::mem::take(&mut servers.leaving);
         let mut names = BTreeMap::new();
         let here =
-            servers.movable.iter().filter(|(turn, (id, _))| id.0 >= from || stayed.contains(turn));
+            servers.movable.iter().filter(|(rank, (id, _))| id.0 >= from || stayed.contains(rank));
         for (_, (_, server)) in here {
             *names.entry(server.name.to_string()).or_default() += 1;
         }

@@ -22,10 +22,10 @@ use crate::codec::ServerEvent;
 use crate::connect::{error_code, status_reason};
 use crate::dial_options::DialOptions;
 use crate::driver::ConnectionInfo;
-use crate::line::{Line, SharedLines};
 use crate::round::{Round, Try};
 use crate::session::Reply;
 use crate::session_stream::SessionStream;
+use crate::transport::{SharedTransports, Transport};
 use crate::{ClientError, ServerError};
 
 /// Limit of unsent requests. Further ones wait for room.
@@ -41,7 +41,7 @@ pub(crate) struct Dialer {
     pub(crate) info: Arc<Mutex<ConnectionInfo>>,
     pub(crate) client: String,
     pub(crate) name: String,
-    pub(crate) lines: Arc<SharedLines>,
+    pub(crate) transports: Arc<SharedTransports>,
 }
 
 impl Dialer {
@@ -80,18 +80,19 @@ impl Dialer {
         Err(ClientError::Unreachable { tried: round.take_failures() })
     }
 
-    /// Streams share a connection only to an address that exactly one node advertises. Any other one
-    /// may be a proxy, which can lead each stream to another node.
+    /// Streams share a connection only to an address that exactly one node advertises. Any other
+    /// one may be a proxy, which can lead each stream to another node.
     async fn reach(&self, to: Try, endpoints: &[String]) -> (Try, Result<Stream, Status>) {
         let (sender, frames) = mpsc::channel(QUEUE_MAX);
         let source = Source { frames, is_done: false };
         let opening = async {
-            let line = if endpoints.iter().filter(|it| **it == to.address).count() == 1 {
-                self.lines.get(&to, &self.options)?
+            let transport = if endpoints.iter().filter(|it| **it == to.address).count() == 1 {
+                self.transports.get(&to, &self.options)?
             } else {
-                Arc::new(Line::new(&to, &self.options, None)?)
+                Arc::new(Transport::new(&to, &self.options, None)?)
             };
-            let reader = Box::new(SessionStream::reach(&to, &self.options, source, line).await?);
+            let reader =
+                Box::new(SessionStream::reach(&to, &self.options, source, transport).await?);
             let (address, node, events) = (to.address.clone(), String::new(), VecDeque::new());
             Ok(Stream { address, node, sender, reader, events })
         };

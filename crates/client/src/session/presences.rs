@@ -1,11 +1,10 @@
 //! Tracks the client's presences and watches, the pending calls about them, and unanswered
 //! requests.
 //!
-//! After each welcome, the client restores all presences and watches. In a resumed session it sends
-//! an *update* for each presence. The update fails if another session has taken the presence over,
-//! so the client does not take it back. If the node does not list the presence, the client tracks
-//! it with `restores`, which takes it from no other session either. The client numbers all revisions
-//! in ascending order, so nodes recognize repeated requests.
+//! After each welcome, the client restores all presences and watches. It marks these requests with
+//! `restores`, so that they take no presence from another session. Nodes of 0.7.0 ignore this mark,
+//! so a resumed session sends an *update*, and tracks only what the node does not list. The client
+//! numbers all revisions in ascending order, so nodes recognize repeated requests.
 //!
 //! The client restores what a node has accepted, and then repeats the pending calls. Replies arrive
 //! in the order of their requests.
@@ -251,7 +250,7 @@ impl Presences {
             let id = next_id(ids);
             let purpose = Purpose::Restore { tracked: tracked.clone(), update: resumed };
             self.sent.insert(id, Sent { to, purpose });
-            requests.push(tracked.request(id, resumed, !resumed));
+            requests.push(tracked.request(id, resumed, true));
         }
         self.watches_after = (resumed && !requests.is_empty()).then_some(*ids);
         for (_, untrack) in self.untracked.iter().rev() {

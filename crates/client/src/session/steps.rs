@@ -234,7 +234,9 @@ impl Session {
             && self.next.is_none()
             && self.go_away.is_none()
         {
-            if !go_away.endpoints.is_empty() {
+            if let Some(target) = go_away.target() {
+                self.endpoints.push(target.clone());
+            } else if !go_away.endpoints.is_empty() {
                 self.endpoints.clone_from(&go_away.endpoints);
             }
             let mut dial = Dial::new(self.next_addresses());

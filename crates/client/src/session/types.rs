@@ -119,7 +119,7 @@ pub(crate) enum Request {
     Track {
         id: u64,
         update: bool,
-        /// The track takes no presence from another session.
+        /// The request takes no presence from another session.
         restores: bool,
         track: Arc<Track>,
         revision: u64,

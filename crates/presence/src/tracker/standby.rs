@@ -1,9 +1,9 @@
 //! Sessions that wait for a presence.
 //!
 //! A client that returns tracks its presences again, although another session may have taken some
-//! over. No node knows which of the two clients still has the user, so the presence stays until both
-//! have ended it. The returning session's claim is on *standby*: only its node knows it, and makes
-//! it when no other session has the presence.
+//! over. No node knows which of the two clients still has the user, so the presence stays until
+//! both have ended it. The returning session's claim is on *standby*. Only its node knows the
+//! claim. The node makes it when no other session has the presence.
 //!
 //! Invariant: a presence in `Session::standby` has a visible claim of another session.
 

@@ -137,8 +137,8 @@ impl SeenKeys {
         seen
     }
 
-    /// Like `insert`, for a batch in a log. It replaces only a lost one. Returns the batch that this
-    /// node knew before.
+    /// Like `insert`, for a batch in a log. It replaces only a lost one. Returns the batch that
+    /// this node knew before.
     pub fn learn(&mut self, namespace: &Namespace, used: KeyUse, now_ms: u64) -> Option<KeyUse> {
         if now_ms.saturating_sub(used.time_ms) >= WINDOW_MS {
             return None;
@@ -152,13 +152,32 @@ impl SeenKeys {
 
     /// Notes two batches of the topic that have the same key.
     pub(crate) fn add_repeated(&mut self, topic: &Topic, uses: [KeyUse; 2]) {
-        if self.limit.is_none_or(|limit| self.repeated_len < limit / REPEATED_SHARE) {
-            let known = self.repeated.entry(topic.clone()).or_default();
-            for used in uses {
-                self.repeated_len +=
-                    usize::from(known.insert((used.start, used.first), used).is_none());
-            }
+        if self.limit.is_some_and(|limit| self.repeated_len > limit / REPEATED_SHARE) {
+            self.evict_repeated();
         }
+        let known = self.repeated.entry(topic.clone()).or_default();
+        for used in uses {
+            self.repeated_len +=
+                usize::from(known.insert((used.start, used.first), used).is_none());
+        }
+    }
+
+    /// Drops half of `repeated` in each topic of the namespace that has the most.
+    fn evict_repeated(&mut self) {
+        let mut counts = BTreeMap::<_, usize>::new();
+        for (topic, known) in &self.repeated {
+            *counts.entry(topic.namespace().clone()).or_default() += known.len();
+        }
+        let Some((largest, _)) = counts.into_iter().max_by_key(|(_, count)| *count) else { return };
+        self.repeated.retain(|topic, known| {
+            if *topic.namespace() == largest {
+                for _ in 0..known.len().div_ceil(2) {
+                    self.repeated_len -= usize::from(known.pop_first().is_some());
+                }
+            }
+            !known.is_empty()
+        });
+        self.evicted_ms = self.evicted_ms.max(Some(self.now_ms));
     }
 
     /// The batches of the topic that have the same key as another one.
@@ -289,6 +308,19 @@ mod tests {
     fn used(index: usize, time_ms: u64) -> KeyUse {
         let key = OnceKey::parse(b"key").unwrap().numbered(index);
         KeyUse { key, start: Start::default(), first: 1, time_ms }
+    }
+
+    #[test]
+    fn flood_of_repeats_spares_other_namespaces() {
+        let mut keys = SeenKeys { limit: Some(1_600), ..SeenKeys::default() };
+        let [quiet, busy] =
+            ["quiet", "busy"].map(|it| crate::history::log::tests::topic(it, "room"));
+        let pair = |n: u64| [2 * n, 2 * n + 1].map(|first| KeyUse { first, ..used(0, 0) });
+        (0..1_000).for_each(|n| keys.add_repeated(&busy, pair(n)));
+        keys.add_repeated(&quiet, pair(0));
+        (1_000..2_000).for_each(|n| keys.add_repeated(&busy, pair(n)));
+        assert_eq!(keys.repeated(&quiet).count(), 2);
+        assert!(keys.repeated(&busy).count() <= 102 && keys.is_full());
     }
 
     #[test]

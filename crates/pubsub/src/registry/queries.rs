@@ -75,8 +75,9 @@ impl Registry {
         *bytes.select_nth_unstable(2).1
     }
 
-    /// The next topics of a namespace that have local subscribers and match `glob`, in no particular
-    /// order. `cursor` is `NamesPage::next` of the previous page, and empty for the first one.
+    /// The next topics of a namespace that have local subscribers and match `glob`, in no
+    /// particular order. `cursor` is `NamesPage::next` of the previous page, and empty for the
+    /// first one.
     ///
     /// A page ends after about `bytes_max` bytes, or after a limited amount of work. The scan reads
     /// only topics of this namespace that start as `glob` does, and yields to other tasks.

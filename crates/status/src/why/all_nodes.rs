@@ -53,7 +53,15 @@ impl StatusHandle {
         if is_found || reading.client.is_empty() {
             return facts;
         }
-        let Some((topic, session)) = self.presence_of(&reading, view) else { return facts };
+        let Some((topic, session)) = self.presence_of(&reading, |it| view.includes(it)) else {
+            return facts;
+        };
+        let is_other = |it: &Namespace| it != topic.namespace();
+        let other = (*view == View::All).then(|| self.presence_of(&reading, is_other)).flatten();
+        if let Some((other, _)) = other {
+            let tenants = [&topic, &other].map(|it| it.namespace().to_string()).into();
+            return Facts { about: About::new(reading, &[], view), tenants, ..Facts::default() };
+        }
         let (text, namespace) = (session.to_string(), topic.namespace().tenant().to_string());
         let query = ClientQuery { text, topic: reading.topic.clone(), namespace };
         let nodes = self.clients_everywhere(query).await;
@@ -148,12 +156,16 @@ impl StatusHandle {
 
     /// A presence whose key is the client, and its session. It is in the topic of the reading, if
     /// that names one.
-    fn presence_of(&self, reading: &Reading, view: &View) -> Option<(Topic, SessionId)> {
+    fn presence_of(
+        &self,
+        reading: &Reading,
+        is_searched: impl Fn(&Namespace) -> bool,
+    ) -> Option<(Topic, SessionId)> {
         self.shared.deps.replicator.find_key(&reading.client, |topic| {
             let namespace = topic.namespace();
             (reading.topic.is_empty() || topic.name() == reading.topic.as_bytes())
                 && !namespace.as_str().starts_with(INTERNAL)
-                && view.includes(namespace)
+                && is_searched(namespace)
         })
     }
 

@@ -122,7 +122,7 @@ impl Cause {
 
 /// All causes that the facts show, the best explanation first. There is always one.
 pub(super) fn find(facts: &Facts) -> Vec<Cause> {
-    if let Some(cause) = presence::tracked_by_other(facts).or_else(|| credentials::tenants(facts)) {
+    if let Some(cause) = credentials::tenants(facts).or_else(|| presence::tracked_by_other(facts)) {
         return vec![cause];
     }
     let mut causes: Vec<Cause> = RULES.iter().filter_map(|rule| rule(facts)).collect();

@@ -5,7 +5,8 @@
 //!
 //! Invariants:
 //!
-//! - The reply follows the copy of the event, so an event with a reply survives this node.
+//! - The reply follows the copy of the event, so an event with a reply survives this node. A node
+//!   without a ready peer replies at once, because the last node must still serve.
 //! - The keys of a user belong to that user, and those of a guest to its tab.
 //! - An event with a key waits for the connection's rate, because a page repeats many at once.
 
@@ -36,14 +37,14 @@ impl Client {
         })
     }
 
-    /// The key of an event for the topic. An event for a handler has none.
+    /// The key of an event. An event that can't be repeated has none.
     pub(super) fn key_of(&self, event: &PublishStep) -> Option<OnceKey> {
         let text = event.reply.as_ref()?.reference.strip_prefix(KEY_PREFIX)?;
-        let (key, auth) = (OnceKey::parse(text.as_bytes()).ok()?, self.session.as_ref()?.auth());
-        if auth.event_handler(&event.topic, &event.event).is_some() {
+        let (key, session) = (OnceKey::parse(text.as_bytes()).ok()?, self.session.as_ref()?);
+        if !session.is_repeatable(&event.topic, &event.event) {
             return None;
         }
-        match auth.subject() {
+        match session.auth().subject() {
             Some(_) => Some(key),
             None => self.key_scope.map(|scope| key.numbered(scope.get())),
         }

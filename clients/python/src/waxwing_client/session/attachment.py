@@ -448,6 +448,11 @@ class Attachment:
         if self._queued <= _QUEUE_MAX // 2 and not self._must_ping:
             self._has_space.set()
 
+    @property
+    def target(self) -> str | None:
+        """The node that `waxwing rebalance` has named."""
+        return self.endpoints[0] if self.is_rebalanced and self.endpoints else None
+
     def _next_frame(self) -> bytes:
         """Take requests from the queue. Encoded frames can be joined, because they are lists."""
         frame, size_max = bytearray(), min(FRAME_MAX, self._frame_max)

@@ -1,8 +1,8 @@
 """The presences that the session tracks, and the topics that it watches.
 
-After each reconnect, the client restores what a node has accepted. In a resumed session it only
-updates its presences, and it marks each repeated track with `restores`. Otherwise it would take
-back a presence that another session has taken over meanwhile.
+After each reconnect, the client restores what a node has accepted. It marks these requests with
+`restores`, so that they take no presence from another session. Nodes of 0.7.0 ignore this mark, so
+a resumed session sends updates.
 
 A presence belongs to its newest handle. Older handles can change it, but not end it.
 """
@@ -214,11 +214,11 @@ class Presences:
             self._updating.discard(name)
             self._restore_watches(attachment)
 
+        restoring = pb.TrackRequest(restores=True)
+        restoring.MergeFrom(request)
         if is_update:
-            attachment.restore(handle_update, update=request)
+            attachment.restore(handle_update, update=restoring)
         else:
-            restoring = pb.TrackRequest(restores=True)
-            restoring.MergeFrom(request)
             attachment.restore(handle, track=restoring)
 
 

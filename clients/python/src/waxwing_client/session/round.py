@@ -39,7 +39,8 @@ class _Try:
 class Round:
     """`failures` receives why each address has failed, or what it still waits for.
 
-    `new_stream` takes an address, and whether the try is a repeat.
+    `new_stream` takes an address, and whether the try is a repeat. `target` is tried alone at
+    first, so that a busy node loses to no other one.
     """
 
     def __init__(
@@ -48,7 +49,9 @@ class Round:
         timeout: float,
         new_stream: Callable[[str, bool], Attachment],
         failures: dict[str, WaxwingError],
+        target: str | None = None,
     ) -> None:
+        self._target = target
         self._addresses = list(addresses)
         self._untried, self._repeats = deque(self._addresses), itertools.cycle(self._addresses)
         self._limit, self._new_stream = max(timeout, _TRY_MIN), new_stream
@@ -98,7 +101,8 @@ class Round:
         stream = self._new_stream(address, not is_first)
         limit = self._limit if is_first else min(self._limit, _REPEAT_MAX)
         self._tries.append(_Try(stream, is_first, self._now, self._now + limit))
-        self._next_at = self._now + (_NEXT_ADDRESS if self._untried else _NEXT_REPEAT)
+        is_alone = address == self._target or not self._untried
+        self._next_at = self._now + (_NEXT_REPEAT if is_alone else _NEXT_ADDRESS)
         stream.connect()
 
     async def _wait(self) -> None:

@@ -424,7 +424,8 @@ class Session:
 
     async def _dial(self, addresses: Iterable[str], old: Attachment | None) -> Attachment | None:
         new_stream = partial(self._new_attachment, old=old)
-        tries = Round(addresses, self.settings.timeout, new_stream, self._failures)
+        target = old.target if old else None
+        tries = Round(addresses, self.settings.timeout, new_stream, self._failures, target)
         new = await tries.run(partial(self._greet, old=old))
         if old and not new:
             self._set_sender(old)

@@ -32,7 +32,8 @@ async def open_stream(
         return stream
 
     failures: dict[str, WaxwingError] = {}
-    tries = Round(session.addresses_after(old), session.settings.timeout, new_stream, failures)
+    addresses, target = session.addresses_after(old), old.target if old else None
+    tries = Round(addresses, session.settings.timeout, new_stream, failures, target)
     if stream := await tries.run(lambda it: it.hello(session.new_hello(linger={}))):
         stream.deliver()
         return stream

@@ -338,3 +338,37 @@ fn deletion_with_key_covers_repeats_in_other_logs() {
         assert_eq!(read(log, &topic), (vec![1], 0));
     }
 }
+
+#[test]
+fn keys_outlast_evicted_messages_and_have_pages() {
+    let (origin, topic) = (origin(7), topic("default", "room:1"));
+    let mut log = Log::new(origin.start());
+    for number in 1..=6_000 {
+        let mut batch = batch(&origin, &topic, (number, 1), EPOCH_MS, 10);
+        batch.set_key(OnceKey::from_bits(number), None);
+        log.append(&batch, None, Keep { messages: 10, ..Keep::DEFAULT }, Time::ZERO);
+    }
+    let first = log.keys_after(&topic, 0, 0);
+    let second = log.keys_after(&topic, first.upto, 0);
+    assert_eq!((first.more, second.more), (true, false));
+    assert!(first.keys.iter().chain(&second.keys).map(|used| used.first).eq(1..=6_000));
+
+    while log.evicted_keys.expire(Time::from_millis(crate::once::WINDOW_MS)) {}
+    assert_eq!(log.keys_after(&topic, 0, 0).keys.len(), 10);
+    assert_eq!(log.evicted_keys.memory(), 0);
+}
+
+#[test]
+fn flood_of_evicted_keys_spares_other_namespaces() {
+    let (mut keys, origin) = (super::EvictedKeys::default(), origin(7));
+    let [quiet, busy] = ["quiet", "busy"].map(|namespace| topic(namespace, "room"));
+    for number in 1..=5_000 {
+        let mut batch = batch(&origin, if number == 1 { &quiet } else { &busy }, (number, 1), 0, 1);
+        batch.set_key(OnceKey::from_bits(number), None);
+        let (batch, at) = (Arc::new(batch), Time::ZERO);
+        keys.add(&super::topic::LoggedBatch { last: number, batch, at, user: None }, 100_000);
+    }
+    assert!(keys.memory() <= 100_000);
+    assert_eq!(keys.of(&quiet).unwrap().len(), 1);
+    assert_eq!(keys.of(&busy).unwrap().back().unwrap().first, 5_000);
+}

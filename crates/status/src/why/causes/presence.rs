@@ -216,6 +216,9 @@ pub(super) fn tracked_by_other(facts: &Facts) -> Option<Cause> {
     let present = format!("{} is present in {}", facts.client(), quoted(&facts.present_in));
     let Some(ClientRow { who, .. }) = facts.nodes.iter().find_map(|it| it.clients.clients.first())
     else {
+        if facts.silent().next().is_some() {
+            return None;
+        }
         let text = format!("{present}, but the client that has tracked this presence has left.");
         return Some(Cause::warning("presence", text, "Wait for the presence to end."));
     };
@@ -225,7 +228,7 @@ pub(super) fn tracked_by_other(facts: &Facts) -> Option<Cause> {
     Some(Cause::ok("presence", text, step))
 }
 
-/// Says that the other causes have seen only some connections of the client.
+/// Reports that the other causes have seen only some connections of the client.
 pub(super) fn partial(facts: &Facts) -> Option<Cause> {
     let found = || facts.nodes.iter().map(|node| &node.clients);
     let seen: u64 = found().map(|it| it.clients.len() as u64).sum();

@@ -24,9 +24,9 @@ const HTTP2_PING: Duration = Duration::from_secs(7);
 /// Streams on one connection.
 const STREAMS_MAX: usize = 32;
 
-/// It connects for its first stream, and closes after its last one.
+/// An HTTP/2 connection. It opens for its first stream, and closes after its last one.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct Transport {
     connector: Connector,
     endpoint: Endpoint,
     channel: OnceCell<Channel>,
@@ -34,7 +34,7 @@ pub(crate) struct Line {
     is_retired: AtomicBool,
 }
 
-impl Line {
+impl Transport {
     pub(crate) fn new(
         Try { address, repeat }: &Try,
         options: &DialOptions,
@@ -80,20 +80,23 @@ impl Line {
 
 /// The newest connection to each address.
 #[derive(Debug, Default)]
-pub(crate) struct SharedLines(Mutex<HashMap<String, Weak<Line>>>);
+pub(crate) struct SharedTransports(Mutex<HashMap<String, Weak<Transport>>>);
 
-impl SharedLines {
+impl SharedTransports {
     /// A repeated try has a new connection, because the old one may hang.
-    pub(crate) fn get(&self, to: &Try, options: &DialOptions) -> Result<Arc<Line>, Status> {
-        let mut lines = self.0.lock();
-        lines.retain(|_, line| (1..STREAMS_MAX).contains(&line.strong_count()));
-        let open = lines.get(&to.address).and_then(Weak::upgrade).filter(|_| to.repeat == 0);
-        if let Some(line) = open.filter(|line| !line.is_retired.load(Ordering::Relaxed)) {
-            return Ok(line);
+    pub(crate) fn get(&self, to: &Try, options: &DialOptions) -> Result<Arc<Transport>, Status> {
+        let mut transports = self.0.lock();
+        transports.retain(|_, transport| (1..STREAMS_MAX).contains(&transport.strong_count()));
+        let open = transports.get(&to.address).and_then(Weak::upgrade).filter(|_| to.repeat == 0);
+        if let Some(transport) =
+            open.filter(|transport| !transport.is_retired.load(Ordering::Relaxed))
+        {
+            return Ok(transport);
         }
-        let line = Line::watched(FrameWatch::shared(), (&to.address, to.repeat), options, None)?;
-        let line = Arc::new(line);
-        lines.insert(to.address.clone(), Arc::downgrade(&line));
-        Ok(line)
+        let transport =
+            Transport::watched(FrameWatch::shared(), (&to.address, to.repeat), options, None)?;
+        let transport = Arc::new(transport);
+        transports.insert(to.address.clone(), Arc::downgrade(&transport));
+        Ok(transport)
     }
 }
