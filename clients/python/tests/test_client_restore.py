@@ -125,7 +125,7 @@ async def test_only_repeated_tracks_are_marked(
     new = await attach(session, old)
     if is_resumed:
         [update] = await answer(new, error=pb.Error(code="not_tracked"))
-        assert (update.update.key, update.update.restores) == ("ann", False)
+        assert (update.update.key, update.update.restores) == ("ann", True)
     requests = await answer(new) + await answer(new)
     await pending
     tracks = [(it.track.key, it.track.restores) for it in requests if it.HasField("track")]

@@ -2102,8 +2102,9 @@ type TrackRequest struct {
 	Id       string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`              // a browser tab or a socket, for example; empty: the session's id
 	Meta     []byte `protobuf:"bytes,4,opt,name=meta,proto3" json:"meta,omitempty"`          // usually JSON; any bytes are allowed
 	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"` // the client numbers the changes of each presence from 1; 0: the node does
-	// Only for `track`: the client repeats an earlier track after a reconnect. If another session has
-	// the presence, that session keeps it, and this one receives it when the other one ends it.
+	// The client repeats an earlier track after a reconnect. If another session has the presence,
+	// that session keeps it, and this one receives it when the other one ends it. With this, `update`
+	// acts like `track`. Nodes of 0.7.0 ignore it.
 	Restores bool `protobuf:"varint,6,opt,name=restores,proto3" json:"restores,omitempty"`
 }
 

@@ -194,7 +194,8 @@ const SESSION_CALLS = {
   track: ['t', 'ann'],
   who: ['t'],
 };
-const SESSION_OTHERS = 'constructor check checkNamespace close flush newMember newSubscription newTracked';
+const SESSION_OTHERS =
+  'constructor check checkNamespace close flush isConnected newMember newSubscription newTracked';
 
 test('shared gRPC client refuses another tenant', async (t) => {
   const cluster = await startApp('[[app]]\nname = "shop"\nnamespaces = ["main", "acme"]\n');

@@ -78,7 +78,7 @@ for (const resumed of [true, false]) {
     await track('bob');
     await ann.end();
     const marks = sent.flatMap((it) => it.track ?? it.update ?? []).map(({ restores }) => Boolean(restores));
-    assert.deepEqual(marks, [...(resumed ? [false] : []), true, false]);
+    assert.deepEqual(marks, [...(resumed ? [true] : []), true, false]);
     assert.equal(sent.at(-1).untrack.key, 'ann');
   });
 }
