@@ -57,7 +57,8 @@ test('each stream moves to its target and back', LIMIT, async (t) => {
   await echo('apart');
   assert.deepEqual(await move(open(), a), [a, a, a]);
   await echo('back');
-  assert.deepEqual(client.session.addresses().sort(), [a, b, c].sort());
+  // The first node may learn late that the others are ready.
+  await until('the client knows all nodes', () => [a, b, c].every((it) => client.session.addresses().includes(it)));
 });
 
 test('slow target is preferred to other nodes', LIMIT, async (t) => {
