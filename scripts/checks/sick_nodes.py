@@ -8,8 +8,8 @@ hung-volume    All files and the log of a node hang for two minutes, with one th
                changes. Afterwards, the node catches up. Needs cc.
 hung-drain     A node with such a volume drains. Needs cc.
 lost-majority  Two of three nodes restart without their data. They report the lost quorum.
-vanished       A Redis subscriber whose host is gone ends after limits.idle. One that only stops
-               reading stays. Needs root.
+vanished       Event streams and a Redis subscriber whose host is gone end after limits.idle. A
+               Redis subscriber that only stops reading stays. Needs root.
 """
 
 from __future__ import annotations
@@ -169,6 +169,14 @@ def redis(node: Node, command: bytes, source: str = "127.0.0.1") -> socket.socke
     return client
 
 
+def event_stream(port: int, path: str) -> socket.socket:
+    client = socket.create_connection(("127.0.0.1", port), PATIENCE_S, ("10.0.0.2", 0))
+    head = f"GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\naccept: text/event-stream\r\n\r\n"
+    client.sendall(head.encode())
+    expect(f"{path} is a stream", b"200 OK" in client.recv(4096))
+    return client
+
+
 def vanished(program: Path) -> None:
     if "OWN_NETWORK" not in os.environ:
         if os.geteuid() != 0 or not shutil.which("ip"):
@@ -180,10 +188,13 @@ def vanished(program: Path) -> None:
         return
     subprocess.run("ip link set lo up; ip address add 10.0.0.2/32 dev lo", shell=True, check=True)
     with temporary_nodes(1) as [node]:
-        node.start(program, f"--limits-idle={IDLE_S}s")
+        web = f"--listen-web=127.0.0.1:{node.ports + 4}"
+        node.start(program, f"--limits-idle={IDLE_S}s", web, "--insecure")
         node.wait_ready()
         with (
             redis(node, b"SUBSCRIBE gone", "10.0.0.2"),
+            event_stream(node.ports + 2, "/status/cluster"),
+            event_stream(node.ports + 4, "/v1/events?topic=gone"),
             redis(node, b"SUBSCRIBE full") as full,
             redis(node, b"PING") as publisher,
         ):
@@ -197,7 +208,12 @@ def vanished(program: Path) -> None:
                 receivers(b"full", b"x" * 20_000)
             end = time.monotonic() + 4 * IDLE_S
             subprocess.run(["ip", "address", "del", "10.0.0.2/32", "dev", "lo"], check=True)
-            wait_until("the subscriber ends", 4 * IDLE_S, lambda: receivers(b"gone") == 0)
+
+            def have_ended() -> bool:
+                sockets = run("ss", "-Htn", "state", "established", "dst", "10.0.0.2")
+                return receivers(b"gone") == 0 and not sockets
+
+            wait_until("the subscriber and the streams end", 4 * IDLE_S, have_ended)
             while time.monotonic() < end:
                 expect("the other subscriber stays", receivers(b"full") == 1)
                 node.run("health")

@@ -82,6 +82,17 @@ impl Cluster {
         self.sim.host(name, move || host::run(config.clone(), shared.clone(), clock_step_ms()));
     }
 
+    /// Lets a node's wall clock jump, so that it is ahead by this time until the next call.
+    pub(crate) fn set_clock_error(&self, node: usize, hours: i64) {
+        self.shared.clock_errors.borrow_mut().insert(host::name(node), hours * 3_600_000);
+    }
+
+    /// Sets whether the next starts of a node have the rules for history.
+    pub(crate) fn set_rules(&self, node: usize, has_rules: bool) {
+        let (mut without, name) = (self.shared.without_rules.borrow_mut(), host::name(node));
+        _ = if has_rules { without.remove(&name) } else { without.insert(name) };
+    }
+
     /// The nodes as clients reach them.
     pub(crate) fn as_nodes(&self) -> Nodes {
         let switchboard = self.shared.switchboard.clone();

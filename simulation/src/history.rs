@@ -242,13 +242,15 @@ impl Simulation {
             Fault::RollingRestart => return all.iter().try_for_each(|it| self.restart(*it, lasts)),
             Fault::Drain => return self.restart(node, lasts),
             Fault::Idle => return self.cluster.run_for(lasts),
-            Fault::Kill => (TroubleKind::Away, vec![node]),
+            Fault::Kill | Fault::FullDisk | Fault::ReadOnlyDisk => (TroubleKind::Away, vec![node]),
             Fault::Pause if lasts < CUT_OFF_AFTER => (TroubleKind::Paused, vec![node]),
             Fault::Pause | Fault::Isolate => (TroubleKind::CutOff, vec![node]),
             Fault::OneWay | Fault::Cut => (TroubleKind::OneWay, vec![node, other]),
             Fault::PowerCut | Fault::DrainAll => (TroubleKind::Outage, all.clone()),
             Fault::PauseAndKill => (TroubleKind::Double, vec![node, other]),
-            Fault::LateNode => (TroubleKind::Double, all.clone()),
+            Fault::LateNode | Fault::WrongClock | Fault::ClockJump | Fault::NoRules => {
+                (TroubleKind::Double, all.clone())
+            }
         };
         let (begun, short) = (self.clients.now(), self.rng.ms(1_000..2_500));
         self.troubles.push(Trouble { kind, nodes, time: begun..=u64::MAX });
@@ -285,6 +287,30 @@ impl Simulation {
                     cluster.shared.drains.borrow().values().all(|it| *it == DrainState::Ended)
                 })?;
                 self.kill_for(&all, lasts, &all)?;
+            }
+            Fault::WrongClock | Fault::ClockJump => {
+                let restarted = if matches!(fault, Fault::WrongClock) { &all[..] } else { &[] };
+                self.kill_for(restarted, short / 4, &[])?;
+                self.cluster.set_clock_error(node, *self.rng.pick(&[25, -25]));
+                self.kill_for(&[], Duration::ZERO, restarted)?;
+                self.cluster.run_for(lasts)?;
+                self.cluster.set_clock_error(node, 0);
+            }
+            Fault::FullDisk | Fault::ReadOnlyDisk => {
+                let disk = self.disks[node].clone();
+                disk.change(if matches!(fault, Fault::FullDisk) { "fill" } else { "protect" });
+                self.cluster.run_for(lasts)?;
+                self.kill_for(&[node], short, &[])?;
+                disk.change("enlarge");
+                disk.restart();
+                self.cluster.start(node);
+            }
+            Fault::NoRules => {
+                for has_rules in [false, true] {
+                    all.iter().for_each(|it| self.cluster.set_rules(*it, has_rules));
+                    self.kill_for(&all, short / 4, &all)?;
+                    self.cluster.run_for(lasts)?;
+                }
             }
             Fault::PowerCut => self.kill_for(&all, lasts, &all)?,
             _ => self.kill_for(&[node], lasts, &[node])?,

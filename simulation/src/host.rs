@@ -1,7 +1,7 @@
 //! A node as a host of the simulated network.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -76,6 +76,10 @@ pub(crate) struct HostContext {
     pub(crate) slow: Rc<RefCell<Vec<u64>>>,
     /// Replaces the rules for history of each node that starts.
     pub(crate) history_rules: Option<HistoryRules>,
+    /// The names of the nodes that start without these rules.
+    pub(crate) without_rules: Rc<RefCell<BTreeSet<String>>>,
+    /// By how many milliseconds the wall clock of a node is wrong, by its name.
+    pub(crate) clock_errors: Rc<RefCell<BTreeMap<String, i64>>>,
     /// The disk of the node that is added next.
     pub(crate) disk: Option<SharedStore>,
     /// A complete status costs too much for each observation.
@@ -92,6 +96,8 @@ impl HostContext {
             drains: Rc::default(),
             slow: Rc::default(),
             history_rules: None,
+            without_rules: Rc::default(),
+            clock_errors: Rc::default(),
             disk: None,
             wants_problems: Rc::default(),
             local_clients: Rc::default(),
@@ -175,6 +181,8 @@ pub(crate) async fn run(
         drains,
         slow,
         history_rules,
+        without_rules,
+        clock_errors,
         disk,
         wants_problems,
         local_clients,
@@ -182,23 +190,32 @@ pub(crate) async fn run(
     let name = config.node.name.as_str().to_owned();
     let local = config.advertise.peer.as_deref().unwrap_or_default().parse::<SocketAddr>()?.ip();
     let elapsed = turmoil::sim_elapsed().unwrap_or_default();
+    let clock = Clock::at(EPOCH_MS + clock_step_ms + u64::try_from(elapsed.as_millis())?);
+    let mut applied_ms = 0;
+    let mut follow_error = || {
+        let error_ms = clock_errors.borrow().get(&name).copied().unwrap_or_default();
+        clock.jump(error_ms - std::mem::replace(&mut applied_ms, error_ms));
+    };
+    follow_error();
     let environment = Environment {
         disk,
         pages: None,
         network: Arc::new(SimulatedNetwork { local, switchboard }),
-        clock: Clock::at(EPOCH_MS + clock_step_ms + u64::try_from(elapsed.as_millis())?),
+        clock,
     };
     let node = Node::start_in(config, LogLevel::detached(), environment)
         .await
         .map_err(|error| format!("{name} does not start: {error:#}"))?;
     let handle = node.handle();
-    if let Some(rules) = history_rules {
+    if let Some(rules) = history_rules.filter(|_| !without_rules.borrow().contains(&name)) {
+        handle.router().history().note_rules_file();
         handle.router().history().set_rules(rules);
     }
     tokio::task::spawn_local(note_slow_peers(handle.clone(), slow));
     let (sender, mut clients) = channel(LOCAL_CLIENTS_MAX);
     local_clients.borrow_mut().insert(name.clone(), sender);
     loop {
+        follow_error();
         observations
             .borrow_mut()
             .insert(name.clone(), observe(&name, &handle, wants_problems.get()));

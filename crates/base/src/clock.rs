@@ -1,5 +1,6 @@
 //! The only module that reads clocks. `Clock` uses Tokio's time, which tests can pause.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use nix::time::{ClockId, clock_gettime};
@@ -14,7 +15,7 @@ pub struct Clock {
     /// Time at `start`.
     first: Time,
     /// Wall-clock time at `start`, if `at` set it. `None` means the host's clock.
-    unix_ms: Option<u64>,
+    unix_ms: Option<&'static AtomicU64>,
 }
 
 impl Clock {
@@ -25,9 +26,14 @@ impl Clock {
     }
 
     /// Clock whose wall-clock time starts at `unix_ms` and advances with monotonic time. Changes of
-    /// the host's wall clock have no effect.
+    /// the host's wall clock have no effect. For tests: each call leaks 8 bytes.
     pub fn at(unix_ms: u64) -> Self {
-        Self { unix_ms: Some(unix_ms), ..Self::new() }
+        Self { unix_ms: Some(Box::leak(Box::new(unix_ms.into()))), ..Self::new() }
+    }
+
+    /// Moves the wall clock of a clock from `at`, and of its clones.
+    pub fn jump(&self, ms: i64) {
+        self.unix_ms.inspect(|it| _ = it.fetch_add(ms.cast_unsigned(), Ordering::Relaxed));
     }
 
     /// The clock of a node. It began at `Time::NODE_START`.
@@ -72,7 +78,8 @@ impl Clock {
     #[expect(clippy::disallowed_methods, reason = "only this module reads clocks")]
     pub fn unix_ms(&self) -> u64 {
         if let Some(at_start) = self.unix_ms {
-            return at_start + self.now().since(self.first).as_millis() as u64;
+            return at_start.load(Ordering::Relaxed)
+                + self.now().since(self.first).as_millis() as u64;
         }
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
         u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
@@ -97,7 +104,7 @@ pub struct BootClock {
     start: Duration,
     /// Microseconds that `jump` has added.
     #[cfg(any(test, feature = "testing"))]
-    jumped: std::sync::Arc<std::sync::atomic::AtomicU64>,
+    jumped: std::sync::Arc<AtomicU64>,
 }
 
 impl BootClock {
@@ -113,7 +120,7 @@ impl BootClock {
     pub fn now(&self) -> Time {
         let us = since_boot().saturating_sub(self.start).as_micros();
         #[cfg(any(test, feature = "testing"))]
-        let us = us + u128::from(self.jumped.load(std::sync::atomic::Ordering::Relaxed));
+        let us = us + u128::from(self.jumped.load(Ordering::Relaxed));
         Time::from_micros(u64::try_from(us).unwrap_or(u64::MAX))
     }
 
@@ -132,7 +139,7 @@ impl BootClock {
     #[cfg(any(test, feature = "testing"))]
     pub fn jump(&self, by: Duration) {
         let us = u64::try_from(by.as_micros()).unwrap_or(u64::MAX);
-        self.jumped.fetch_add(us, std::sync::atomic::Ordering::Relaxed);
+        self.jumped.fetch_add(us, Ordering::Relaxed);
     }
 }
 

@@ -121,7 +121,7 @@ pub enum BrokerError {
     NoResponders,
     #[error("this node is draining")]
     Draining,
-    #[error("this node is short of memory")]
+    #[error("this node is short of memory, or another one has no room for presences")]
     MemoryShort,
     /// The node may lack rules of the client's namespace.
     #[error("this node does not know the topic rules of the cluster yet")]

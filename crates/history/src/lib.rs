@@ -33,6 +33,7 @@
 //! - `earlier_keys`: teaches this node the idempotency keys that a read does not list.
 //! - `ends`: finds the last messages of nodes that are gone.
 //! - `learning`: finds the starts that this node has missed.
+//! - `used_topics`: lets positions omit the ended starts that had no message on their topic.
 //! - `witnesses`: decides whether this node has met enough nodes to prove a read complete.
 //! - `upkeep`: ages, limits and marks.
 //! - `latest`: announces the values of topics with `latest`.
@@ -66,6 +67,7 @@ mod summaries;
 #[cfg(test)]
 mod tests;
 mod upkeep;
+mod used_topics;
 mod value_keys;
 mod witnesses;
 
@@ -306,6 +308,8 @@ impl HistoryService {
         };
         let (is_copied, is_written) =
             tokio::join!(copied, async { store && self.until_written(last).await });
+        // If all nodes stop, the message is gone, and the next start would not know it.
+        let is_copied = is_copied && (!store || is_written || !self.storing.hides_loss());
         let has_copy = is_copied || is_written && self.until_next_copy(last).await;
         (is_copied, is_written && self.survives_restore(last, has_copy).await)
     }

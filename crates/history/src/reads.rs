@@ -189,6 +189,7 @@ impl HistoryService {
                         recent,
                         unread,
                         late: late.clone(),
+                        unused: self.registry.history().progress.lock().unused(&group.topic),
                         age,
                         has_latest: keep.is_some_and(|keep| keep.latest),
                         omitted_ms,

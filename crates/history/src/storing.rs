@@ -2,6 +2,8 @@
 //!
 //! - `restore` reads the logs of earlier starts. They return as copies of ended starts.
 //! - `writer` writes this node's log and its copies.
+//! - `room` removes rows from a full disk.
+//! - `last_run` protects the logs from a start with a wrong clock, or without rules.
 //! - `notes` brings deletions to the nodes that were stopped.
 //! - `roster` lists the starts whose logs a restore has to find.
 //! - `codec` has the rows.
@@ -14,8 +16,10 @@
 //!   can end a log where its copy ends, as the clients of other nodes have seen it.
 
 pub(super) mod codec;
+mod last_run;
 pub(super) mod notes;
 mod restore;
+mod room;
 mod roster;
 mod writer;
 
@@ -52,6 +56,7 @@ pub(crate) struct Storing {
     /// The logs in the store that this node maintains. `None` for one that it has not restored.
     headers: Mutex<BTreeMap<Start, Option<Header>>>,
     pub(super) notes: Mutex<notes::Notes>,
+    last_run: Mutex<last_run::LastRun>,
     /// Acknowledgements of the store.
     acks: Acks,
     /// What the store has in the header of this node's log.
@@ -103,6 +108,11 @@ impl Storing {
 
     pub(super) fn is_shared(&self) -> bool {
         self.store.get().is_some_and(|store| store.is_shared())
+    }
+
+    /// See `Store::hides_loss`.
+    pub(super) fn hides_loss(&self) -> bool {
+        self.store.get().is_some_and(|store| store.hides_loss())
     }
 
     fn is_used(&self) -> bool {

@@ -69,7 +69,8 @@ impl HistoryService {
             self.follow_latest(),
             self.request_positions(),
             self.follow_ends(),
-            self.follow_peers()
+            self.follow_peers(),
+            self.list_used_topics()
         );
     }
 
@@ -117,7 +118,9 @@ impl HistoryService {
             history.acks.prune();
             self.finish_passes().await;
             // Without rules of its own, this node can still have copies.
-            self.expire_logs(rules.longest_age().unwrap_or(Keep::DEFAULT.age)).await;
+            let longest = rules.longest_age().unwrap_or(Keep::DEFAULT.age);
+            let is_sparing = self.storing.spared_topics(self.clock.now()).is_some();
+            self.expire_logs(if is_sparing { Keep::MAX.age } else { longest }).await;
             if self.subscribers.needs_marks.swap(false, Ordering::Relaxed) {
                 self.push_marks((0..STRIPES).map(|stripe| (stripe, Periods::ALL))).await;
             }
@@ -132,6 +135,7 @@ impl HistoryService {
             bytes: limits.history as u64,
             namespace_bytes: limits.namespace_history as u64,
             memory,
+            age: self.registry.history().rules.read().now().longest_age().unwrap_or(Keep::MAX.age),
         }
     }
 
@@ -164,6 +168,7 @@ impl HistoryService {
 
     pub(super) async fn expire_logs(&self, longest: Duration) {
         let (history, now) = (self.registry.history(), self.clock.now());
+        self.follow_clock();
         self.trim_logs().await;
         while history.own.lock().expire(now) {
             tokio::task::yield_now().await;

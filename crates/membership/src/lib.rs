@@ -234,6 +234,13 @@ impl MembershipHandle {
         }
     }
 
+    /// Sets `MemberNetwork::is_full`.
+    pub fn set_full(&self, is_full: bool) {
+        if std::mem::replace(&mut self.shared.core.lock().me.record.is_full, is_full) != is_full {
+            self.shared.wake.notify_one();
+        }
+    }
+
     /// Sets `MemberNetwork::sentinel_names`. Returns `false` if they don't fit into a record.
     pub fn set_sentinel_names(&self, names: String) -> bool {
         let fits = record::is_valid(record::SENTINEL_NAMES, &names);

@@ -69,6 +69,8 @@ pub struct MemberNetwork {
     /// The `Members::digest` at which other nodes had copies of its history, or 0 while they lack
     /// some. `None` without history.
     pub history_digest: Option<u64>,
+    /// The member has no memory for further presences.
+    pub is_full: bool,
     /// The namespaces and master names that Sentinel clients use, as far as the member knows,
     /// separated by spaces.
     pub sentinel_names: String,
@@ -169,6 +171,11 @@ impl Members {
         let live = self.iter().filter(|member| member.state.is_live()).count();
         let lost = self.iter().filter(|member| member.state == MemberState::Down).count();
         lost > live
+    }
+
+    /// Whether a live peer has no memory for further presences.
+    pub fn has_full_peer(&self) -> bool {
+        self.live_peers().any(|member| member.network.is_full)
     }
 
     /// A number that is the same on all nodes that see the same incarnations as ready.

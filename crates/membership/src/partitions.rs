@@ -111,6 +111,7 @@ mod tests {
                 traits: Default::default(),
                 is_settled: false,
                 history_digest: None,
+                is_full: false,
                 sentinel_names: String::new(),
                 failed_paths: FailedPaths::of([]),
                 zone: String::new(),

@@ -31,6 +31,7 @@ const APPS: &str = "apps";
 const TRAITS: &str = "traits";
 const REQUIRES_KEYS: &str = "keys";
 const DECRYPTS_STATE: &str = "seal2";
+const FULL: &str = "full";
 const SETTLED: &str = "settled";
 const ZONE: &str = "zone";
 const FAILED_PATHS: &str = "failed";
@@ -48,6 +49,7 @@ pub(super) struct NodeRecord {
     pub(super) traits: MemberTraits,
     /// The member needs no fast gossip.
     pub(super) is_settled: bool,
+    pub(super) is_full: bool,
     pub(super) zone: String,
     pub(super) history_digest: Option<u64>,
     pub(super) sentinel_names: String,
@@ -89,7 +91,7 @@ impl NodeRecord {
         self != earlier && *self != Self { load: self.load, ..earlier.clone() }
     }
 
-    pub(super) fn to_keys(&self) -> [(&'static str, String); 19] {
+    pub(super) fn to_keys(&self) -> [(&'static str, String); 20] {
         let control_format = self.control.map(|control| control.format.to_string());
         [
             (GRPC, self.addresses.grpc.clone()),
@@ -107,6 +109,7 @@ impl NodeRecord {
             (APPS, self.apps.map(|apps| format!("{apps:016x}")).unwrap_or_default()),
             (TRAITS, traits_text(self.traits)),
             (SETTLED, self.is_settled.to_string()),
+            (FULL, sign(self.is_full, FULL).to_owned()),
             (ZONE, self.zone.clone()),
             (FAILED_PATHS, self.failed_paths.0.clone()),
             (HISTORY_DIGEST, self.history_digest.map(|it| format!("{it:x}")).unwrap_or_default()),
@@ -134,6 +137,7 @@ impl NodeRecord {
             apps: get(APPS).and_then(|text| u64::from_str_radix(text, 16).ok()),
             traits: traits(get(TRAITS).unwrap_or_default()),
             is_settled: get(SETTLED) == Some("true"),
+            is_full: get(FULL) == Some(FULL),
             zone: text(ZONE),
             sentinel_names: text(SENTINEL_NAMES),
             history_digest: get(HISTORY_DIGEST).and_then(|text| u64::from_str_radix(text, 16).ok()),
@@ -250,6 +254,7 @@ mod tests {
             failed_paths: FailedPaths::of([]),
             zone: String::new(),
             history_digest: Some(0xc3),
+            is_full: true,
             sentinel_names: "shop/orders".to_owned(),
         }
     }

@@ -115,6 +115,7 @@ async fn prepare(
             traits: config.traits,
             is_settled: false,
             history_digest: None,
+            is_full: false,
             sentinel_names: String::new(),
             zone: config.zone.clone(),
             failed_paths: FailedPaths::of([]),

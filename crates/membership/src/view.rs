@@ -619,6 +619,7 @@ pub(crate) fn member(replica: &Replica, record: &NodeRecord, since: Time) -> Mem
         network: MemberNetwork {
             zone: record.zone.clone(),
             history_digest: record.history_digest,
+            is_full: record.is_full,
             sentinel_names: record.sentinel_names.clone(),
             ..MemberNetwork::default()
         },

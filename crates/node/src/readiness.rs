@@ -122,6 +122,9 @@ async fn begin_storing(parts: &Parts) {
     while parts.broker.authenticator().missing_rules().is_some() {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
+    if parts.config.security.access.is_some() {
+        parts.router.history().note_rules_file();
+    }
     parts.router.history().begin_storing();
 }
 

@@ -69,6 +69,8 @@ pub enum TrackError {
     NotOwner,
     #[error("the session has a newer attachment")]
     Moved,
+    #[error("the metadata is larger than before")]
+    Grows,
     #[error("the revision is too high; count from 1")]
     BadRevision,
     #[error("the presence key {0}")]

@@ -171,7 +171,8 @@ impl History {
         self.copies.lock().clear();
     }
 
-    fn each_log(&self, mut visit: impl FnMut(&mut Log)) {
+    /// Visits this node's log and its copies.
+    pub fn each_log(&self, mut visit: impl FnMut(&mut Log)) {
         let mut own = self.own.lock();
         visit(&mut own);
         // A publish that waits gets the log before the next slice of a pass.

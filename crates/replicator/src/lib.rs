@@ -309,8 +309,18 @@ impl ReplicatorHandle {
     }
 
     /// Like `track_all`, for presences that this session already tracks.
-    pub fn update_all(&self, owner: &Owner, tracks: &[Track]) -> Vec<Result<Tracked, TrackError>> {
-        self.0.each(tracks, |tracker, track, diff, now| tracker.update(owner, track, now, diff))
+    pub fn update_all(
+        &self,
+        owner: &Owner,
+        tracks: &[Track],
+        may_grow: bool,
+    ) -> Vec<Result<Tracked, TrackError>> {
+        self.0.each(tracks, |tracker, track, diff, now| {
+            if !may_grow && tracker.would_grow(owner, track) {
+                return Err(TrackError::Grows);
+            }
+            tracker.update(owner, track, now, diff)
+        })
     }
 
     pub fn untrack(&self, session: SessionId, untrack: &Untrack) -> Untracked {

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use waxwing_broker::DisconnectReason;
 use waxwing_config::Limits;
 use waxwing_pubsub::Resp;
+use waxwing_runtime::memory::Holding;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::net::AckWatch;
 use waxwing_runtime::supervise::boxed;
@@ -59,6 +60,8 @@ pub(super) struct Connection {
     resp: Resp,
     /// The beginning of a command whose rest has to arrive.
     input: Option<Box<Input>>,
+    /// For `Session::held_bytes`.
+    held: Holding,
     /// The last field, because the connection counts until its socket is closed.
     pub(super) shared: ConnectionPermit,
 }
@@ -83,6 +86,7 @@ impl Connection {
             acks: AckWatch::default(),
             resp: Resp::Two,
             input: Some(Box::new(input)),
+            held: Holding::default(),
             shared,
         }
     }
@@ -160,7 +164,9 @@ impl Connection {
         if let Poll::Ready(reason) = self.poll_write(cx) {
             return Poll::Ready(Next::Ended(Box::new(reason)));
         }
-        if self.input.as_mut().is_some_and(|input| input.hold(cx).is_err()) {
+        if self.input.as_mut().is_some_and(|input| input.hold(cx).is_err())
+            || self.held.check(cx, self.session.held_bytes()).is_err()
+        {
             return Poll::Ready(Next::Ended(Box::new(DisconnectReason::MemoryShort)));
         }
         if self.client.is_none() && !self.output.is_empty() {

@@ -11,6 +11,7 @@ use waxwing_pubsub::{Batch, Gap, GapReason, Mailbox};
 use waxwing_runtime::log;
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::supervise::Task;
+use waxwing_runtime::supervise::blocking_if_large;
 
 use super::codec::{self, Control, Item};
 use super::peer::{ActiveLink, GapRecipients, PeerState, PendingGap};
@@ -337,7 +338,8 @@ impl Router {
                 if has_history && !self.doubt(&peer.origin) {
                     self.report_lost_history(&gap);
                 }
-                self.registry.push_gap(&topic, &gap);
+                let subscriptions = self.registry.counts().subscriptions as usize;
+                blocking_if_large(subscriptions, || self.registry.push_gap(&topic, &gap));
             }
             // The topics are unknown, so all subscribers get a possible gap.
             None => self.report_gap_to_all(&Gap { certain: false, missing: None, ..gap }),

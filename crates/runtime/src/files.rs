@@ -20,6 +20,10 @@ use crate::supervise::blocking;
 
 /// The extension of a file until it is complete.
 pub const TEMPORARY: &str = "tmp";
+/// A file in the data directory whose space is for the writes that a full disk must still take.
+const RESERVE_FILE: &str = "reserve";
+const RESERVE_BYTES: u64 = 2 << 20;
+
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The running calls of this process, the oldest first.
@@ -108,16 +112,49 @@ pub fn listed<T>(path: &Path, work: impl FnOnce() -> T) -> T {
 #[expect(clippy::disallowed_methods, reason = "runs in `call`")]
 pub fn replace(path: &Path, text: &str) -> io::Result<()> {
     let temporary = path.with_extension(TEMPORARY);
-    let mut file = File::create(&temporary)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    drop(file);
+    with_reserve(path.parent().unwrap_or(path), is_full, || {
+        let mut file = File::create(&temporary)?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()
+    })?;
     fs::rename(&temporary, path)?;
     match path.parent() {
         // The rename itself is durable only with the directory.
         Some(directory) => File::open(directory)?.sync_all(),
         None => Ok(()),
     }
+}
+
+/// Whether the disk, or this user's part of it, has no space left.
+pub fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Repeats the work with the space of the directory's reserve if the disk `is_full`.
+pub fn with_reserve<T, E>(
+    dir: &Path,
+    is_full: fn(&E) -> bool,
+    work: impl Fn() -> Result<T, E>,
+) -> Result<T, E> {
+    work()
+        .or_else(|error| if is_full(&error) && release_reserve(dir) { work() } else { Err(error) })
+}
+
+/// Returns false if the directory has no reserve.
+#[expect(clippy::disallowed_methods, reason = "runs in `call`")]
+pub fn release_reserve(dir: &Path) -> bool {
+    fs::remove_file(dir.join(RESERVE_FILE)).is_ok()
+}
+
+/// Takes as much of the reserve as the disk has room for. Returns whether that is all of it.
+#[expect(clippy::disallowed_methods, reason = "runs in `call`")]
+pub fn fill_reserve(dir: &Path) -> bool {
+    let fill = || {
+        let mut file = File::options().append(true).create(true).open(dir.join(RESERVE_FILE))?;
+        let missing = RESERVE_BYTES.saturating_sub(file.metadata()?.len());
+        io::copy(&mut io::Read::take(io::repeat(0), missing), &mut file)
+    };
+    fill().is_ok()
 }
 
 /// Lets the running calls finish before the process ends. Blocks for a second at most.

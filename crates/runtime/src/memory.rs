@@ -51,7 +51,8 @@ pub fn admits(is_page: bool) -> bool {
     !is_refused
 }
 
-pub(crate) fn count_refusal() {
+/// For a refusal without `admits`.
+pub fn count_refusal() {
     metrics::counter!(names::MEMORY_SHED, "action" => "refused").increment(1);
     HAS_REFUSED.store(true, Ordering::Relaxed);
 }

@@ -39,6 +39,7 @@ pub mod names {
     pub const DISK_FREE: &str = "waxwing_disk_free_bytes";
     pub const DISK_SIZE: &str = "waxwing_disk_size_bytes";
     pub const HISTORY_BYTES: &str = "waxwing_history_bytes";
+    pub const HISTORY_MEMORY: &str = "waxwing_history_memory_bytes";
     pub const HISTORY_OLDEST: &str = "waxwing_history_oldest_seconds";
     pub const HISTORY_UNCOPIED: &str = "waxwing_history_uncopied";
     pub const HISTORY_RECOVERED: &str = "waxwing_history_recovered_total";
@@ -235,6 +236,12 @@ pub const TABLE: &[Metric] = {
             Gauge,
             &["kind"],
             "Bytes of messages kept for topics with history: published on this node (own), and copies.",
+        ),
+        row(
+            n::HISTORY_MEMORY,
+            Gauge,
+            &[],
+            "Estimated memory of history: messages, indexes, keys, and topics whose messages are gone.",
         ),
         row(
             n::HISTORY_OLDEST,

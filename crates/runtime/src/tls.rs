@@ -42,7 +42,7 @@ use tokio_rustls::TlsConnector;
 use waxwing_base::types::NodeName;
 
 use crate::net::Stream;
-use accepted::ServerStream;
+pub(crate) use accepted::ServerStream;
 pub use accepted::{HANDSHAKE_BYTES_MAX, count_failure};
 pub use derived::{Derivation, DerivedAuthority, today};
 pub use material::{InvalidValue, Material, Part, Pems};

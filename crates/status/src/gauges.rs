@@ -79,6 +79,7 @@ pub(super) fn set(inputs: &StatusInputs, report: &StatusReport) {
     gauge!(names::GROUP_OLDEST).set(inputs.router.groups.oldest.as_secs_f64());
 
     set_history(&report.history);
+    gauge!(names::HISTORY_MEMORY).set(inputs.history.memory as f64);
     super::handlers::set_gauges(&report.handlers, report.live);
     if let Some(database) = &report.database {
         super::database::set_gauges(database);

@@ -14,7 +14,10 @@ use std::sync::{Arc, OnceLock};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use redb::backends::FileBackend;
-use redb::{Database, Error, ReadableDatabase as _, TableDefinition, TableError};
+use redb::{
+    CompactionMode, Database, Error, ReadOnlyTable, ReadableDatabase as _, ReadableTable,
+    TableDefinition, TableError,
+};
 use waxwing_runtime::{files, log};
 
 use crate::{Changes, Key, Store};
@@ -29,6 +32,8 @@ const BEHIND_FILE: &str = "history.behind";
 const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows-1");
 /// Clients read from the logs in memory, so the cache only serves writes.
 const CACHE_BYTES: usize = 8 << 20;
+/// Number of rows in one step of `Store::shrink`. Each may need a page of the reserve.
+const SHRINK_ROWS: usize = 256;
 
 #[derive(Debug, Clone)]
 pub struct DiskStore(Arc<Disk>);
@@ -41,6 +46,10 @@ struct Disk {
     damage: OnceLock<String>,
     has_worked: AtomicBool,
     is_behind: AtomicBool,
+    hides_loss: AtomicBool,
+    is_full: AtomicBool,
+    /// The reserve is incomplete, and the file may have free pages.
+    needs_reserve: AtomicBool,
 }
 
 impl DiskStore {
@@ -52,6 +61,9 @@ impl DiskStore {
             damage: OnceLock::new(),
             has_worked: false.into(),
             is_behind: dir.join(BEHIND_FILE).exists().into(),
+            hides_loss: false.into(),
+            is_full: false.into(),
+            needs_reserve: true.into(),
         }))
     }
 
@@ -91,12 +103,13 @@ impl Disk {
 
     /// Moves a damaged file aside, and repeats the work with an empty one. Later damage is an error
     /// until the next start, because the caller relies on the rows that it has written.
-    fn with<T>(&self, work: impl Fn(&Database) -> Result<T, Error>) -> Result<T, String> {
+    fn with<T>(&self, work: impl Fn(&mut Database) -> Result<T, Error>) -> Result<T, String> {
         let mut open = self.open.lock();
         let mut attempt = || {
             let caught = catch_unwind(AssertUnwindSafe(|| {
-                let database = open.take().map_or_else(|| self.open(), Ok)?;
-                work(&database).inspect(|_| *open = Some(database))
+                let reopen = || files::with_reserve(&self.dir, is_full, || self.open());
+                let mut database = open.take().map_or_else(reopen, Ok)?;
+                work(&mut database).inspect(|_| *open = Some(database))
             }));
             caught.unwrap_or_else(|_| Err(Error::Corrupted("its pages are invalid".to_owned())))
         };
@@ -112,8 +125,54 @@ impl Disk {
             attempt()
         });
         self.has_worked.fetch_or(result.is_ok(), Ordering::Relaxed);
+        self.is_full.fetch_or(result.as_ref().is_err_and(is_full), Ordering::Relaxed);
         result.map_err(|error| format!("{}: {error}", path.display()))
     }
+
+    /// Lets the next process know that a write has failed.
+    fn note_failure(&self) {
+        self.is_behind.store(true, Ordering::Relaxed);
+        let path = self.dir.join(BEHIND_FILE);
+        let create = || File::create(&path).and_then(|_| File::open(&self.dir)?.sync_all());
+        let is_noted =
+            path.exists() || files::with_reserve(&self.dir, files::is_full, create).is_ok();
+        self.hides_loss.store(!is_noted, Ordering::Relaxed);
+    }
+
+    fn shrink(&self, Changes { cleared, mut rows }: Changes) -> Result<(), String> {
+        files::release_reserve(&self.dir);
+        self.needs_reserve.store(true, Ordering::Relaxed);
+        let step = |rows: &[(Key, Option<Vec<u8>>)]| {
+            let changes = Changes { cleared: Vec::new(), rows: rows.to_vec() };
+            self.with(|database| write(database, &changes))
+        };
+        let shrunk = rows.chunks(SHRINK_ROWS).try_for_each(step).and_then(|()| {
+            for range in cleared {
+                while let keys = self.with(|database| first_keys(database, &range))?
+                    && !keys.is_empty()
+                {
+                    rows = keys.into_iter().map(|key| (key, None)).collect();
+                    step(&rows)?;
+                }
+            }
+            Ok(())
+        });
+        // The repeat of the failed write must not take the space.
+        files::fill_reserve(&self.dir);
+        shrunk
+    }
+
+    /// Returns the free pages of the file to the disk, if that has no room for the reserve.
+    fn restore_reserve(&self) {
+        if !files::fill_reserve(&self.dir) {
+            let _ = self.with(|database| Ok(database.compact(CompactionMode::Balanced)?));
+            files::fill_reserve(&self.dir);
+        }
+    }
+}
+
+fn is_full(error: &Error) -> bool {
+    matches!(error, Error::Io(error) if files::is_full(error))
 }
 
 fn is_damage(error: &Error) -> bool {
@@ -125,13 +184,39 @@ fn is_damage(error: &Error) -> bool {
     }
 }
 
+type Rows = ReadOnlyTable<&'static [u8], &'static [u8]>;
+
+/// Returns the default if the file has no rows yet.
+fn with_rows<T: Default>(
+    database: &Database,
+    read: impl FnOnce(Rows) -> Result<T, Error>,
+) -> Result<T, Error> {
+    match database.begin_read()?.open_table(ROWS) {
+        Err(TableError::TableDoesNotExist(_)) => Ok(T::default()),
+        table => read(table?),
+    }
+}
+
 fn read(database: &Database, keys: &Range<Key>) -> Result<Vec<(Key, Vec<u8>)>, Error> {
-    let table = match database.begin_read()?.open_table(ROWS) {
-        Err(TableError::TableDoesNotExist(_)) => return Ok(Vec::new()),
-        table => table?,
-    };
-    let rows = redb::ReadableTable::range(&table, &keys.start[..]..&keys.end[..])?;
-    rows.map(|row| Ok(row.map(|(key, it)| (key.value().to_vec(), it.value().to_vec()))?)).collect()
+    with_rows(database, |table| {
+        let rows = ReadableTable::range(&table, &keys.start[..]..&keys.end[..])?;
+        rows.map(|row| Ok(row.map(|(key, it)| (key.value().to_vec(), it.value().to_vec()))?))
+            .collect()
+    })
+}
+
+fn first_keys(database: &Database, keys: &Range<Key>) -> Result<Vec<Key>, Error> {
+    with_rows(database, |table| {
+        let rows = ReadableTable::range(&table, &keys.start[..]..&keys.end[..])?;
+        rows.take(SHRINK_ROWS).map(|row| Ok(row?.0.value().to_vec())).collect()
+    })
+}
+
+fn last_key(database: &Database, keys: &Range<Key>) -> Result<Option<Key>, Error> {
+    with_rows(database, |table| {
+        let last = ReadableTable::range(&table, &keys.start[..]..&keys.end[..])?.next_back();
+        Ok(last.transpose()?.map(|(key, _)| key.value().to_vec()))
+    })
 }
 
 fn write(database: &Database, changes: &Changes) -> Result<(), Error> {
@@ -161,15 +246,28 @@ impl Store for DiskStore {
         .await
     }
 
-    #[expect(clippy::disallowed_methods, reason = "runs in `DiskStore::run`")]
     async fn write(&self, changes: Arc<Changes>) -> Result<(), String> {
         self.run(move |disk| {
-            disk.with(|database| write(database, &changes)).inspect_err(|_| {
-                disk.is_behind.store(true, Ordering::Relaxed);
-                let _ = File::create(disk.dir.join(BEHIND_FILE));
-            })
+            disk.is_full.store(false, Ordering::Relaxed);
+            disk.with(|database| write(database, &changes)).inspect_err(|_| disk.note_failure())
         })
         .await
+    }
+
+    async fn last_key(&self, keys: Range<Key>) -> Result<Option<Key>, String> {
+        self.run(move |disk| disk.with(|database| last_key(database, &keys))).await
+    }
+
+    fn is_full(&self) -> bool {
+        self.0.is_full.load(Ordering::Relaxed)
+    }
+
+    async fn shrink(&self, changes: Changes) -> Result<(), String> {
+        self.run(move |disk| disk.shrink(changes)).await
+    }
+
+    fn hides_loss(&self) -> bool {
+        self.0.hides_loss.load(Ordering::Relaxed)
     }
 
     fn is_behind(&self) -> bool {
@@ -178,9 +276,18 @@ impl Store for DiskStore {
 
     #[expect(clippy::disallowed_methods, reason = "runs in `DiskStore::run`")]
     async fn set_caught_up(&self) {
-        if self.0.is_behind.swap(false, Ordering::Relaxed) {
+        self.0.hides_loss.store(false, Ordering::Relaxed);
+        let was_behind = self.0.is_behind.swap(false, Ordering::Relaxed);
+        if was_behind {
             // If the file stays, the next start reports a needless loss.
             let _ = self.run(|disk| Ok(fs::remove_file(disk.dir.join(BEHIND_FILE)))).await;
+        }
+        if self.0.needs_reserve.swap(false, Ordering::Relaxed) || was_behind {
+            let restore = |disk: &Disk| {
+                disk.restore_reserve();
+                Ok(())
+            };
+            let _ = self.run(restore).await;
         }
     }
 

@@ -20,6 +20,7 @@ pub type SharedStore = Arc<dyn Store>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Section {
+    LastRun = b'a',
     Deletions = b'd',
     Headers = b'h',
     Items = b'i',
@@ -63,6 +64,22 @@ pub trait Store: fmt::Debug + Send + Sync {
 
     async fn write(&self, changes: Arc<Changes>) -> Result<(), String>;
 
+    /// The highest key in the range.
+    async fn last_key(&self, keys: Range<Key>) -> Result<Option<Key>, String> {
+        Ok(self.read(keys).await?.pop().map(|(key, _)| key))
+    }
+
+    /// Whether the last write has failed for lack of space.
+    fn is_full(&self) -> bool {
+        false
+    }
+
+    /// Like `write`, for changes that make room in a full store. It may write the rows in several
+    /// steps, in their order, and clears the ranges after them.
+    async fn shrink(&self, changes: Changes) -> Result<(), String> {
+        self.write(Arc::new(changes)).await
+    }
+
     /// Whether other nodes read and write the same rows.
     fn is_shared(&self) -> bool {
         false
@@ -75,6 +92,11 @@ pub trait Store: fmt::Debug + Send + Sync {
 
     /// Whether a write has failed since the last `set_caught_up`, also in an earlier process.
     fn is_behind(&self) -> bool {
+        false
+    }
+
+    /// Whether a write has failed, and the next process would not learn it from `is_behind`.
+    fn hides_loss(&self) -> bool {
         false
     }
 

@@ -43,7 +43,9 @@ impl Read for HttpIo {
         if most == 0 {
             return Poll::Ready(Ok(()));
         }
-        self.stall.hold_input(cx, 0)?;
+        let Self { io, stall } = &mut *self;
+        stall.check_host(cx, io.tcp())?;
+        stall.hold_input(cx, 0)?;
         loop {
             ready!(self.io.poll_read_ready(cx))?;
             let mut bytes = [0; READ_BYTES];

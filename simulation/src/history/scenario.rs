@@ -9,6 +9,7 @@
 //! | Step | Meaning |
 //! | --- | --- |
 //! | `publish NODE TOPIC TEXT [KEY]` | The message must be confirmed, or be a repeat. |
+//! | `unconfirmed NODE TOPIC TEXT` | The answer must promise neither a copy nor the store. |
 //! | `send NODE TOPIC TEXT [KEY]` | Publishes without waiting. |
 //! | `delete NODE TOPIC TEXT` | Repeats the deletion until no node is missing. |
 //! | `purge NODE COUNT` | Deletes the messages of so many other topics. |
@@ -22,6 +23,10 @@
 //! | `cut NODE`, `heal NODE` | The node reaches only its clients. |
 //! | `freeze NODE`, `thaw NODE` | The node's process stops. |
 //! | `stall NODE` | The node's disk writes nothing until the next start. |
+//! | `protect NODE` | The disk is read-only until the next start. |
+//! | `fill NODE`, `enlarge NODE` | The disk has room for no more than its rows, or for all. |
+//! | `clock HOURS NODE` | The wall clock jumps, and is then ahead by so many hours. |
+//! | `forget NODE`, `remember NODE` | The next starts lack the rules, or have them. |
 //! | `wipe NODE`, `damage NODE` | The disk loses all rows, or those with messages become invalid. |
 //! | `snapshot NODE`, `rewind NODE` | Saves the disk's rows, or returns to them. |
 //! | `kill NODE`, `drain NODE`, `start NODE` | The process ends or begins. |
@@ -37,7 +42,6 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cluster_tests::client::{Positions, reason_name};
@@ -60,6 +64,7 @@ const QUIET: Duration = Duration::from_secs(5);
 /// Long enough for the packets of a step to arrive.
 const STEP_TIME: Duration = Duration::from_millis(20);
 const PURGED_AT_ONCE: usize = 100;
+const NOT_CONFIRMED: &str = "not confirmed";
 
 /// What a client keeps over its connections.
 #[derive(Default)]
@@ -121,6 +126,13 @@ impl Scenario {
             }
             ["delete", node, topic, text] => self.delete(self.node(node)?, topic, text),
             ["purge", node, count] => self.purge(self.node(node)?, count.parse()?),
+            ["clock", hours, ref nodes @ ..] => nodes.iter().try_for_each(|node| {
+                self.simulation.cluster.set_clock_error(self.node(node)?, hours.parse()?);
+                Ok(())
+            }),
+            ["unconfirmed", node, topic, text] => {
+                self.publish_unconfirmed(self.node(node)?, topic, text)
+            }
             ["probe"] => self.probes.probe(&mut self.simulation),
             ["meet"] => self.probes.meet(&mut self.simulation),
             ["reports", count] => {
@@ -175,11 +187,12 @@ impl Scenario {
         match verb {
             "cut" | "heal" => cluster.set_isolated(node, verb == "cut"),
             "freeze" | "thaw" => cluster.set_frozen(node, verb == "freeze"),
+            "forget" | "remember" => cluster.set_rules(node, verb == "remember"),
             "kill" => cluster.kill(node),
             "signal" => cluster.request_end(node, DrainState::Requested),
             "drain" => cluster.drain(node, DONE_WITHIN)?,
             "start" => {
-                disks.get(node).inspect(|disk| disk.is_stalled.store(false, Ordering::Relaxed));
+                disks.get(node).inspect(|disk| disk.restart());
                 clients.disconnect();
                 cluster.start(node);
             }
@@ -221,10 +234,19 @@ impl Scenario {
         }
         let answer = self.answer(publish)?;
         if answer.copies < 2 && !answer.stored && !answer.repeated {
-            return Err(format!("not confirmed: {answer:?}").into());
+            return Err(format!("{NOT_CONFIRMED}: {answer:?}").into());
         }
         self.ids.entry(text).or_insert(answer.id);
         Ok(())
+    }
+
+    fn publish_unconfirmed(&mut self, node: usize, topic: &str, text: &str) -> turmoil::Result {
+        let (topic, text, confirm) = (topic.to_owned(), text.to_owned(), Confirm::Cluster.into());
+        let request = PublishRequest { topic, text, confirm, ..PublishRequest::default() };
+        match self.publish(node, request, true) {
+            Err(error) if error.to_string().starts_with(NOT_CONFIRMED) => Ok(()),
+            other => other.and(Err("the message is confirmed".into())),
+        }
     }
 
     fn delete(&mut self, node: usize, topic: &str, text: &str) -> turmoil::Result {

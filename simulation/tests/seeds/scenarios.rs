@@ -1047,4 +1047,121 @@ scenarios! {
         probe
         meet
         reports 0",
+
+    wrong_clock_at_start_deletes_nothing: "
+        nodes 3 with disks
+        publish n0 log:0 paid
+        wait 3000
+        kill n0 n1 n2
+        clock 25 n0
+        start n0 n1 n2
+        wait 15000
+        clock 0 n0
+        recover 3
+        wait 15000
+        read n1 log:0 paid
+        kill n0
+        wait 10000
+        read n1 log:0 paid",
+
+    wrong_clocks_hide_messages_through_two_starts: "
+        nodes 3 with disks
+        join ann n1 log:0
+        leave ann
+        publish n0 log:0 paid
+        wait 3000
+        kill n0 n1 n2
+        clock 25 n0 n1 n2
+        start n0 n1 n2
+        recover 3
+        join ann n1 log:0
+        expect ann !evicted
+        kill n0 n1 n2
+        start n0 n1 n2
+        recover 3
+        clock 0 n0 n1 n2
+        wait 15000
+        read n1 log:0 paid",
+
+    messages_from_a_slow_clock_survive_its_correction: "
+        nodes 1 with disks
+        publish n0 log:0 created
+        clock -25 n0
+        wait 3000
+        publish n0 log:0 paid
+        clock 0 n0
+        wait 3000
+        kill n0
+        start n0
+        recover 1
+        read n0 log:0 created paid",
+
+    /// The starts without rules have stored no log, so the read reports them.
+    start_without_rules_deletes_nothing: "
+        nodes 3 with disks
+        publish n0 log:0 paid
+        wait 3000
+        kill n0 n1 n2
+        forget n0 n1 n2
+        start n0 n1 n2
+        wait 15000
+        kill n0 n1 n2
+        start n0 n1 n2
+        wait 15000
+        kill n0 n1 n2
+        remember n0 n1 n2
+        start n0 n1 n2
+        recover 3
+        read n1 log:0 !unknown_start paid",
+
+    read_only_disk_confirms_nothing: "
+        nodes 3 with disks
+        publish n0 log:0 created
+        protect n0 n1 n2
+        unconfirmed n0 log:0 paid",
+
+    /// `short:0` keeps five messages. The first of the new ones is larger than the one it evicts.
+    full_disk_stores_again_after_evictions: "
+        nodes 1 with disks
+        publish n0 short:0 one
+        publish n0 short:0 the-second-message-is-the-largest-one-of-all
+        publish n0 short:0 three
+        publish n0 short:0 four
+        publish n0 short:0 five
+        wait 2000
+        fill n0
+        unconfirmed n0 short:0 the-sixth-message
+        send n0 short:0 seven
+        wait 2000
+        publish n0 short:0 eight
+        kill n0
+        start n0
+        recover 1
+        read n0 short:0 four five the-sixth-message seven eight",
+
+    /// Ann's position omits the second start of `n2`, which has used only another topic.
+    omitted_start_costs_no_message: "
+        nodes 3
+        join ann n0 log:0
+        publish n2 log:0 created
+        expect ann created
+        leave ann
+        drain n2
+        start n2
+        recover 3
+        publish n2 log:1 other
+        kill n2
+        start n2
+        recover 3
+        publish n2 log:0 paid
+        drain n2
+        start n2
+        recover 3
+        wait 5000
+        join ann n1 log:0
+        expect ann created paid
+        leave ann
+        publish n2 log:0 shipped
+        join ann n2 log:0
+        expect ann created paid shipped",
 }

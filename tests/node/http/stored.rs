@@ -107,6 +107,27 @@ async fn topic_without_its_rule_leaves_the_store() {
 }
 
 #[tokio::test]
+async fn positions_stay_short_through_restarts() {
+    let mut dir = tempfile::tempdir().unwrap();
+    let site = start(&dir).await;
+    let first = site.publish("chat", "a").await;
+    site.publish("chat", "b").await;
+    dir = site.stop(&dir).await;
+    for number in 0..5 {
+        let site = start(&dir).await;
+        site.publish("score", &format!("{number}:0")).await;
+        dir = site.stop(&dir).await;
+    }
+    let site = start(&dir).await;
+    until("the position has only the first start and the last one", async || {
+        let page = site.request("GET /v1/topics/chat/history").await;
+        page["position"].as_str().unwrap().split('.').count() == 2
+    })
+    .await;
+    assert_eq!(site.after("chat", &first).await, json!([["b"], null]));
+}
+
+#[tokio::test]
 async fn damaged_store_causes_a_loss() {
     let dir = tempfile::tempdir().unwrap();
     let site = start(&dir).await;

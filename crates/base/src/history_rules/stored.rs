@@ -26,6 +26,12 @@ impl StoredTopics {
         if stores_any { rules.stored.clone() } else { Self::default() }
     }
 
+    /// Settings that store all topics of all namespaces.
+    pub fn all() -> Self {
+        let templates = vec![("*".to_owned(), vec![("*".to_owned(), true)])];
+        Self { templates, ..Self::default() }
+    }
+
     pub(super) fn set(&mut self, name: &str, history: Option<&NamespaceHistory>) {
         self.by_name.set(name, history.map(patterns));
     }

@@ -14,6 +14,7 @@ use waxwing_config::Limits;
 use waxwing_presence::{Outcome, Owner, Track, TrackError, Tracked, Untrack};
 use waxwing_pubsub::mailbox::Mailbox;
 use waxwing_replicator::{AnnouncedWatch, Update, UpdateKind, Watcher, Watching};
+use waxwing_runtime::memory::{self, Pressure};
 
 use crate::auth::admissions::Admissions;
 use crate::error::BadKey;
@@ -298,14 +299,22 @@ impl BrokerInner {
     ) -> Vec<TrackResult> {
         let replicator = &self.replicator;
         let convert = |done: Vec<Result<Tracked, TrackError>>| done.into_iter().map(answer_of);
+        // A restored presence takes the place of one that the members still have.
+        let has_memory = !Pressure::Full.is_reached()
+            && (verb == Verb::Restore || !self.membership.members().has_full_peer());
         if verb == Verb::Update {
-            return convert(replicator.update_all(owner, tracks)).collect();
+            return convert(replicator.update_all(owner, tracks, has_memory)).collect();
         }
         let mut answers: Vec<TrackResult> = Vec::with_capacity(tracks.len());
         while !tracks.is_empty() {
             // Some of the requests may be for existing presences. This many fit even if all are
             // new.
-            let (room, full) = self.presence_room(owner, tracks, limits);
+            let (room, full) = if has_memory {
+                self.presence_room(owner, tracks, limits)
+            } else {
+                memory::count_refusal();
+                (0, BrokerError::MemoryShort)
+            };
             if room > 0 {
                 let (fitting, rest) = tracks.split_at(room.min(tracks.len()));
                 answers.extend(convert(if verb == Verb::Restore {
@@ -317,7 +326,7 @@ impl BrokerInner {
                 continue;
             }
             // Existing presences can still change if there is no room for new ones.
-            let done = convert(replicator.update_all(owner, tracks));
+            let done = convert(replicator.update_all(owner, tracks, has_memory));
             answers.extend(done.map(|answer| match answer {
                 Err(BrokerError::NotTracked | BrokerError::NotOwner) => Err(full.clone()),
                 answer => answer,
@@ -334,9 +343,6 @@ impl BrokerInner {
         tracks: &[Track],
         limits: &Limits,
     ) -> (usize, BrokerError) {
-        if !waxwing_runtime::memory::admits(false) {
-            return (0, BrokerError::MemoryShort);
-        }
         let session = limits.presences.saturating_sub(self.replicator.tracked_by(owner.session));
         let namespace =
             tracks.first().map_or(0, |track| self.replicator.presences_in(track.topic.namespace()));
@@ -394,6 +400,10 @@ pub(crate) fn answer_of(done: Result<Tracked, TrackError>) -> TrackResult {
         Ok(Tracked { reference, .. }) => Ok(reference.to_string()),
         Err(TrackError::NotTracked) => Err(BrokerError::NotTracked),
         Err(TrackError::NotOwner) => Err(BrokerError::NotOwner),
+        Err(TrackError::Grows) => {
+            memory::count_refusal();
+            Err(BrokerError::MemoryShort)
+        }
         Err(TrackError::Moved) => Err(BrokerError::Superseded),
         Err(error) => Err(BrokerError::Invalid(error.to_string())),
     }

@@ -50,6 +50,8 @@ impl HistoryService {
                 continue;
             }
             self.close_ended_copies();
+            // A corrected clock brings the peers back, and changes the ages in the copies.
+            self.follow_clock();
             let (mut held, sent) = (self.held_copies(), &self.copier.sent_copies.0);
             held.retain(|copy| self.has_ended(copy));
             sent.lock().retain(|key, _| {

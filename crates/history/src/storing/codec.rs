@@ -47,6 +47,11 @@ impl Header {
         let (ended_ms, alone, is_incomplete) = (None, None, false);
         Self { node, generation, floor, coverage, ended_ms, has_lost_values, alone, is_incomplete }
     }
+
+    /// A header that covers no topic. The next start removes its rows.
+    pub(super) fn emptied(self) -> Self {
+        Self { coverage: self.coverage.limited_to(&Arc::default()), generation: 0, ..self }
+    }
 }
 
 /// See `StoreNotes` in history.proto.
@@ -65,13 +70,13 @@ pub(crate) struct StoreNotes {
 
 /// Both clocks at one moment.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Moment {
+pub(crate) struct Moment {
     pub(super) now: Time,
     pub(super) unix_ms: u64,
 }
 
 impl Moment {
-    pub(super) fn of(clock: Clock) -> Self {
+    pub(crate) fn of(clock: Clock) -> Self {
         Self { now: clock.now(), unix_ms: clock.unix_ms() }
     }
 

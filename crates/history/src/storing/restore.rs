@@ -70,6 +70,7 @@ impl HistoryService {
     async fn try_restore(&self, store: &SharedStore) -> Result<(), String> {
         let storing = &self.storing;
         let headers = self.read_headers(store).await?;
+        self.read_last_run(store).await?;
         self.read_notes(store, Section::Notes.all()).await?;
         self.read_deletions(store, 0).await?;
         storing.stage.send_modify(|stage| stage.has_read_notes = true);
@@ -103,7 +104,10 @@ impl HistoryService {
         Ok(())
     }
 
-    async fn read_headers(&self, store: &SharedStore) -> Result<Vec<(Start, Header)>, String> {
+    pub(super) async fn read_headers(
+        &self,
+        store: &SharedStore,
+    ) -> Result<Vec<(Start, Header)>, String> {
         let parse = |(key, row): (Vec<u8>, Vec<u8>)| {
             Some((
                 self.valid(codec::parse_row_key(&key))?.0,
@@ -236,7 +240,8 @@ impl HistoryService {
         }
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
         let after = held.map_or(0, |(_, log)| log.upto);
-        let Some(mut items) = self.read_items(store, start, header, after).await? else {
+        let (downtime, at) = self.downtime();
+        let Some(mut items) = self.read_items(store, start, header, after, at).await? else {
             return Ok(());
         };
         if held.is_some() {
@@ -244,13 +249,13 @@ impl HistoryService {
                 return Ok(());
             }
             // If a deletion emptied a topic in the tail, the peer would evict its earlier messages.
-            items = self.read_items(store, start, header, 0).await?.unwrap_or(items);
+            items = self.read_items(store, start, header, 0, at).await?.unwrap_or(items);
         }
         if store.is_behind() && header.ended_ms.is_none() && held.is_none() {
             // Any topic may have had later messages.
             (items.floor, items.upto) = (LAST_NUMBER, LAST_NUMBER);
         }
-        let (mut log, upto, at) = (Log::new(start), items.upto, Moment::of(self.clock));
+        let (mut log, upto) = (Log::new(start), items.upto);
         log.set_limits(self.log_limits());
         let rules = storing.rules.lock().0.clone();
         for (index, slice) in items.into_slices().enumerate() {
@@ -259,9 +264,11 @@ impl HistoryService {
             }
             log.restore(slice, &rules);
         }
+        log.set_downtime(downtime);
         // The header of a running start's copy has the time of the last write.
         let listed = storing.notes.lock().roster().get(start).map(|it| it.ended_ms);
         let ended_ms = listed.filter(|_| header.is_incomplete).unwrap_or(header.ended_ms);
+        let at = Moment::of(self.clock);
         let ended_at = ended_ms.map_or(at.now, |ms| at.time_of(ms));
         let heard = heard.max(self.listed_generation(start));
         let generation = match held {
@@ -299,10 +306,11 @@ impl HistoryService {
         start: Start,
         header: &Header,
         after: u64,
+        at: Moment,
     ) -> Result<Option<Items>, String> {
         let rows = store.read(codec::keys_from(Section::Items, start, after + 1)).await?;
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
-        let (mut items, at) = (Vec::with_capacity(rows.len()), Moment::of(self.clock));
+        let mut items = Vec::with_capacity(rows.len());
         for (_, row) in rows {
             let item = codec::parse_item(row, start, &node, &self.hasher, at);
             let Some(item) = self.valid(item) else { return Ok(None) };

@@ -16,6 +16,7 @@ use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 use waxwing_base::injected_bugs::{self, InjectedBug};
+use waxwing_base::types::Time;
 use waxwing_pubsub::history::copies::HeldCopy;
 use waxwing_pubsub::history::log::LogChanges;
 use waxwing_pubsub::history::{Log, SecondCopy, Start};
@@ -24,6 +25,7 @@ use waxwing_runtime::log;
 use waxwing_store::{Changes, Key, Section, SharedStore};
 
 use super::codec::{self, Header, Moment};
+use super::last_run::ROW_INTERVAL;
 use super::roster::ListedStart;
 use super::{ERROR_PAUSE, WRITE_WAIT, Written};
 use crate::HistoryService;
@@ -48,6 +50,10 @@ struct Writer<'a> {
     /// The time of the newest row with keys, while the store may have one.
     keys_ms: Option<u64>,
     was_slow: bool,
+    /// Whether a full disk has lost rows since the writer took the changes of its current log.
+    has_made_room: bool,
+    /// When to write the row of `last_run` again.
+    run_due: Time,
 }
 
 /// The generation in the header of a copy. `None` for a copy that this node does not store.
@@ -66,6 +72,7 @@ impl HistoryService {
     pub(super) async fn write_changes(&self, store: &SharedStore) {
         let storing = &self.storing;
         storing.until(|stage| stage.knows_rules).await;
+        self.spare_without_rules();
         let keys_ms = self.registry.has_keys().then(|| self.clock.unix_ms());
         let mut writer = Writer {
             service: self,
@@ -74,6 +81,8 @@ impl HistoryService {
             bytes: 0,
             keys_ms,
             was_slow: false,
+            has_made_room: false,
+            run_due: Time::ZERO,
         };
         let (began, mut ticks) = (self.clock.now(), self.clock.ticks(UPKEEP_INTERVAL));
         // This node's next numbers at the last ticks.
@@ -157,7 +166,9 @@ impl Writer<'_> {
 
     /// A stored deletion is not applied again, so its note is taken first and written last.
     async fn write_all(&mut self, unread: u64, clears_unrestored: bool) {
-        let (service, now_ms) = (self.service, self.service.clock.unix_ms());
+        let (service, now_ms) = (self.service, self.service.trusted_ms());
+        // The rows must follow a jump of the clock before the row of `last_run` does.
+        service.follow_clock();
         let has_unrestored = service.storing.headers.lock().values().any(Option::is_none);
         if has_unrestored && (clears_unrestored || service.storing.notes.lock().has_new_deletions())
         {
@@ -200,6 +211,11 @@ impl Writer<'_> {
         self.clear_dropped(clears_unrestored || has_deleted);
         self.changes.cleared.extend(notes.cleared);
         self.changes.rows.extend(notes.rows);
+        // A database may sleep while it gets no writes.
+        if !self.store.is_shared() && service.clock.now() >= self.run_due {
+            self.run_due = service.clock.now() + ROW_INTERVAL;
+            self.changes.rows.push(service.last_run_row());
+        }
         self.commit().await;
         *service.storing.written_copies.lock() = copies;
         self.store.set_caught_up().await;
@@ -260,8 +276,10 @@ impl Writer<'_> {
             (&self.service.registry.history().copies, LogChanges::default());
         loop {
             let (rules, topics) = self.service.storing.rules.lock().clone();
+            let spared = self.service.storing.spared_topics(self.service.clock.now());
             // The log still holds deleted messages until its passes finish.
             let take = |log: &mut Log| {
+                let topics = spared.filter(|_| log.is_restored()).unwrap_or(topics);
                 log.continue_passes() || log.take_changes(&rules, &topics, u64::MAX, &mut changes)
             };
             copies.lock().log_mut(start).is_some_and(take).then_some(())?;
@@ -304,6 +322,7 @@ impl Writer<'_> {
 
     async fn add_log(&mut self, start: Start, header: Header, changes: LogChanges) {
         let LogChanges { is_new, mut rows, is_complete, keys, upto, .. } = changes;
+        self.has_made_room = false;
         let at = Moment::of(self.service.clock);
         let headers = &self.service.storing.headers;
         let former = headers.lock().get(&start).cloned().flatten().filter(|_| !is_new);
@@ -316,9 +335,8 @@ impl Writer<'_> {
         let header_key = codec::key(Section::Headers, start, 0);
         if is_new && !self.store.is_shared() {
             self.clear(start);
-            // After a kill, a header that covers no topic lets the next start remove the rows.
-            let coverage = header.coverage.clone().limited_to(&Arc::default());
-            let empty = Header { coverage, generation: 0, ..header.clone() };
+            // After a kill, this header lets the next start remove the rows.
+            let empty = header.clone().emptied();
             self.add(header_key.clone(), Some(codec::header(&empty))).await;
             if !is_complete {
                 headers.lock().insert(start, Some(empty));
@@ -346,6 +364,8 @@ impl Writer<'_> {
                 row => self.add(codec::key(Section::Items, start, number), row).await,
             }
         }
+        let header =
+            if self.has_made_room { self.service.current_header(start, header) } else { header };
         if is_complete && former.as_ref() != Some(&header) {
             self.changes.rows.retain(|(key, _)| *key != header_key);
             self.add(header_key, Some(codec::header(&header))).await;
@@ -374,7 +394,7 @@ impl Writer<'_> {
 
     /// Repeats the write until it succeeds.
     async fn commit(&mut self) {
-        let (changes, storing) =
+        let (mut changes, storing) =
             (Arc::new(std::mem::take(&mut self.changes)), &self.service.storing);
         self.bytes = 0;
         while !changes.is_empty() {
@@ -391,6 +411,10 @@ impl Writer<'_> {
             let Err(error) = result else { return };
             storing.fail(error);
             sleep(ERROR_PAUSE).await;
+            if self.store.is_full() {
+                self.service.make_room(self.store, Arc::make_mut(&mut changes)).await;
+                self.has_made_room = true;
+            }
         }
     }
 }

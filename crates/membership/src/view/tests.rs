@@ -33,6 +33,7 @@ fn record(state: MemberState) -> NodeRecord {
         traits: Default::default(),
         is_settled: false,
         history_digest: None,
+        is_full: false,
         sentinel_names: String::new(),
         failed_paths: FailedPaths::of([]),
         zone: String::new(),

@@ -2,11 +2,12 @@
 //!
 //! | Share | Rule |
 //! | --- | --- |
-//! | 45% | history may take less and less: 45% of the memory at first, and 3% at a share of 70% |
+//! | 45% | history may take less and less: 45% of the memory at first, and 3% at a share of 70%; it keeps up to 12% of what it had |
 //! | 50% | slow clients may hold as much as is free below 80% |
 //! | 55% | gRPC connections are read slowly |
 //! | 70% | a new page needs the place of one that has left |
 //! | 80% | pages add nothing |
+//! | 88% | the peers add no presences, until the share is below 85% |
 //! | 95% | backends add nothing |
 //!
 //! The share is measured, and what a client holds is an estimate: clients share their messages. So
@@ -19,11 +20,16 @@ use waxwing_runtime::memory::Pressure;
 
 const HISTORY_PERCENT: u64 = 45;
 const HISTORY_PERCENT_MIN: u64 = 3;
+/// Other clients' memory takes nothing from a history of this size.
+const HISTORY_PERCENT_KEPT: u64 = 12;
 const TIGHT_PERCENT: u64 = 50;
 const CROWDED_PERCENT: u64 = 70;
 const SLOW_PERCENT: u64 = 55;
 const HIGH_PERCENT: u64 = 80;
 const FULL_PERCENT: u64 = 95;
+/// Lower than `FULL_PERCENT`, because the peers learn it late.
+const FULL_FOR_PEERS_PERCENT: u64 = 88;
+const FREE_FOR_PEERS_PERCENT: u64 = 85;
 /// Clients that keep up hold a little at any moment.
 const HELD_PERCENT_MIN: u64 = 2;
 /// How long a client may stall at `TIGHT_PERCENT`. The time falls to 0 at `HIGH_PERCENT`.
@@ -70,6 +76,11 @@ impl Budget {
         }
     }
 
+    /// Whether the peers must add no presences. `was_full` is the last result.
+    pub(super) const fn is_full_for_peers(self, was_full: bool) -> bool {
+        self.free_below(if was_full { FREE_FOR_PEERS_PERCENT } else { FULL_FOR_PEERS_PERCENT }) == 0
+    }
+
     /// Number of further pages. `None` if the last number of connections is the limit, because the
     /// allocator keeps the memory of pages that have left.
     pub(super) fn room_for_pages(self) -> Option<usize> {
@@ -82,6 +93,13 @@ impl Budget {
         let (percent, range) = (self.limit / 100, CROWDED_PERCENT - HISTORY_PERCENT);
         let free = self.free_below(CROWDED_PERCENT).min(percent * range);
         percent * HISTORY_PERCENT_MIN + free / range * (HISTORY_PERCENT - HISTORY_PERCENT_MIN)
+    }
+
+    /// What history may keep although `room_for_history` is less. `kept` is the last result, and
+    /// `used` returns the memory of history. So history does not grow while memory is short.
+    pub(super) fn kept_history(self, kept: Option<u64>, used: impl FnOnce() -> u64) -> Option<u64> {
+        let most = self.limit / 100 * HISTORY_PERCENT_KEPT;
+        (self.room_for_history() < most).then(|| kept.unwrap_or_else(|| used().min(most)))
     }
 
     /// Time until the next measurement.
@@ -117,6 +135,21 @@ mod tests {
     fn history_gives_way_before_pages_are_refused() {
         let room = |used| Budget { used, limit: 10_000, before: used }.room_for_history();
         assert_eq!([0, 4_500, 6_000, 7_000, 9_000].map(room), [4_500, 4_500, 1_980, 300, 300]);
+    }
+
+    #[test]
+    fn full_node_keeps_a_small_history_but_lets_none_grow() {
+        let mut kept = None;
+        for (used, history, expected) in [
+            (6_000, 500, None),
+            (9_000, 700, Some(700)),
+            (9_000, 650, Some(700)),
+            (4_000, 2_000, None),
+            (7_000, 2_000, Some(1_200)),
+        ] {
+            kept = Budget { used, limit: 10_000, before: used }.kept_history(kept, || history);
+            assert_eq!(kept, expected, "{used} {history}");
+        }
     }
 
     #[test]

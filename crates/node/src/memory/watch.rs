@@ -46,6 +46,7 @@ pub(crate) async fn run(parts: Arc<Parts>, limit: u64) {
     }
     let (descriptors, statistics) = (Descriptors::of_process(), group_statistics());
     let (mut pages_max, mut short_until, mut used) = (usize::MAX, None, 0);
+    let (mut is_full, mut kept) = (false, None);
     loop {
         let connections = descriptors.taken();
         let buffers = statistics.as_deref().map_or(0, |file| number_in(file, "sock "));
@@ -54,12 +55,16 @@ pub(crate) async fn run(parts: Arc<Parts>, limit: u64) {
             std::mem::replace(&mut used, resident + buffers + connections as u64 * SOCKET_BYTES);
         let budget = Budget { used, limit, before };
         budget.pressure().set();
-        parts.router.history().set_memory_limit(budget.room_for_history());
+        is_full = budget.is_full_for_peers(is_full);
+        parts.membership.set_full(is_full);
+        let history = parts.router.history();
+        kept = budget.kept_history(kept, || history.report().memory);
+        history.set_memory_limit(budget.room_for_history().max(kept.unwrap_or_default()));
         pages_max = budget.room_for_pages().map_or(pages_max, |room| connections + room);
         descriptors.limit_pages(if budget.pressure() < Pressure::High { pages_max } else { 0 });
         let has_closed = budget.is_tight() && close_slow_clients(&parts, budget);
         let now = parts.clock.now();
-        if memory::take_refused() || has_closed {
+        if memory::take_refused() || has_closed || is_full {
             if !memory::is_short() {
                 log::warn!(
                     used_mib = budget.used / MIB,

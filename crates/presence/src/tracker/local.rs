@@ -196,6 +196,15 @@ impl Tracker {
         Ok((Some(claim), outcome))
     }
 
+    /// Whether the presence exists, with smaller metadata.
+    pub fn would_grow(&self, owner: &Owner, track: &Track) -> bool {
+        let default_id = owner.session.text();
+        let found =
+            self.set.find(&track.topic, &track.key, track.id.as_deref().unwrap_or(&default_id));
+        let winner = found.and_then(|presence| self.order().best(visible(&self.set, presence)));
+        winner.is_some_and(|(_, slot)| slot.claim.meta().len() < track.meta.len())
+    }
+
     /// Like `track`, but only for presences that this session already tracks.
     pub fn update(
         &mut self,

@@ -12,6 +12,7 @@
 //!   last messages are deleted, an item without content takes their place too.
 //! - **Deletions** are items too, so a copy carries them out in their place.
 //! - **Changes of many topics** happen in slices (`passes`).
+//! - **Restored logs** hide messages while the clock is in doubt (`downtime`).
 //! - **Idempotency keys** outlast their evicted messages (`evicted_keys`).
 //! - **Latest values** stay until a later message supersedes them (`latest`).
 //!
@@ -19,6 +20,7 @@
 //! deleted ones.
 
 mod deletions;
+mod downtime;
 mod evicted_keys;
 mod eviction;
 mod journal;
@@ -42,6 +44,7 @@ use waxwing_base::slices::{SLICE, drop_table};
 use waxwing_base::types::{Namespace, Time, Topic};
 
 pub use self::deletions::DeletedCount;
+pub use self::downtime::{CLOCK_JUMP, Downtime};
 use self::evicted_keys::EvictedKeys;
 use self::journal::Journal;
 pub use self::journal::LogChanges;
@@ -51,6 +54,7 @@ use self::sizes::Sizes;
 pub(super) use self::sizes::{Rank, Size};
 use self::topic::{Floor, LoggedBatch, TopicLog};
 use super::budget::Usage;
+use super::copies::OLD_AFTER;
 use super::position::{Since, Start};
 use super::stamp::Stamp;
 use crate::Batch;
@@ -64,11 +68,14 @@ pub struct LogLimits {
     pub namespace_bytes: u64,
     /// For `Usage::memory`.
     pub memory: u64,
+    /// The longest age that a rule has.
+    pub age: Duration,
 }
 
 impl LogLimits {
     /// For logs before `Log::set_limits`.
-    pub const NONE: Self = Self { bytes: u64::MAX, namespace_bytes: u64::MAX, memory: u64::MAX };
+    pub const NONE: Self =
+        Self { bytes: u64::MAX, namespace_bytes: u64::MAX, memory: u64::MAX, age: Keep::MAX.age };
 
     pub(super) const fn has_room(self, usage: Usage) -> bool {
         usage.bytes <= self.bytes && usage.memory <= self.memory
@@ -77,6 +84,11 @@ impl LogLimits {
     /// The memory that items without messages may use.
     pub(super) fn for_traces(self) -> u64 {
         (self.bytes / 2).min(self.memory / 4)
+    }
+
+    /// How long an item without messages stays in a log that has so many of them.
+    fn trace_age(self, traces: u64) -> Duration {
+        if traces > FEW_TRACES { TRACE_AGE.min(self.age * 3 + OLD_AFTER) } else { TRACE_AGE }
     }
 
     /// The memory that the keys of one log's evicted messages may use.
@@ -94,6 +106,9 @@ const KEEP_UNKNOWN: Keep = Keep { latest: false, ..Keep::MAX };
 /// How long an item without messages stays. This is longer than any rule keeps messages. So a
 /// client that returns in that time learns that it has missed nothing on a quiet topic.
 const TRACE_AGE: Duration = Duration::from_secs(Keep::MAX.age.as_secs() * 3 / 2);
+/// Further items stay only for a few ages of the longest rule.
+const FEW_TRACES: u64 = 4_096;
+
 /// Approximate size of an item without messages in a call.
 const TRACE_BYTES: usize = 256;
 /// Memory of such an item, and of its topic.
@@ -143,6 +158,8 @@ pub struct Log {
     upto: u64,
     /// The time in milliseconds since 1970 at `Time::ZERO`, when the newest batch was published.
     epoch_ms: u64,
+    /// Only in a log from this node's store.
+    downtime: Option<Downtime>,
     coverage: Coverage,
     journal: Journal,
     /// The oldest first.
@@ -190,6 +207,7 @@ impl Log {
             grown: 0,
             upto: 0,
             epoch_ms: u64::MAX,
+            downtime: None,
             coverage: Coverage::default(),
             journal: Journal::default(),
             passes: VecDeque::new(),
@@ -302,6 +320,7 @@ impl Log {
             if last <= self.upto {
                 continue;
             }
+            let at = at + self.stopped_for();
             match content {
                 Content::Batch(batch) => {
                     self.finish_topic(batch.topic());
@@ -383,6 +402,7 @@ impl Log {
     /// Evicts what is too old. Handles a limited number of items, and returns whether there are
     /// more.
     pub fn expire(&mut self, now: Time) -> bool {
+        let now = self.eviction_time(now);
         let step = |_| self.evict_old(now) || self.forget_old_trace(now) || self.make_room();
         (0..SLICE).all(step) | self.evicted_keys.expire(now)
     }
@@ -414,10 +434,11 @@ impl Log {
     }
 
     fn item(&self, last: u64, entry: LogContent<'_>) -> Option<Item> {
-        match entry {
-            LogContent::Batch(topic) => self.topics.get(topic)?.item(last),
-            LogContent::Trace(item) => Some(item.clone()),
-        }
+        let item = match entry {
+            LogContent::Batch(topic) => self.topics.get(topic)?.item(last)?,
+            LogContent::Trace(item) => item.clone(),
+        };
+        Some(Item { at: self.with_downtime(item.at), ..item })
     }
 
     fn published(&self, last: u64, entry: LogContent<'_>) -> Option<Time> {

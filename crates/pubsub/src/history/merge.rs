@@ -61,6 +61,8 @@ pub struct Answers {
     pub unread: Arc<BTreeSet<Start>>,
     /// Starts that the reader has learned of after their end, and after its own beginning.
     pub late: Arc<BTreeSet<Start>>,
+    /// See `Progress::unused`.
+    pub unused: Vec<Start>,
     /// For how long the topic keeps messages.
     pub age: Duration,
     /// Whether the topic has `latest`.
@@ -194,7 +196,13 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let reader = Reader { answers: &answers, wanted, value: answers.has_latest.then_some(highest) };
     let known = wanted.position().into_iter().chain(&wanted.upto).flat_map(Position::iter);
     let starts = known.map(|(start, _)| start).chain(answers.heard.keys().copied());
-    let starts: BTreeSet<Start> = starts.chain(logs.keys().copied()).collect();
+    let mut starts: BTreeSet<Start> = starts.chain(logs.keys().copied()).collect();
+    for start in &answers.unused {
+        let is_bound = wanted.upto.as_ref().is_some_and(|upto| upto.get(*start).is_some());
+        if !is_bound && logs.get(start).is_none_or(|log| log.items.batches.is_empty()) {
+            starts.remove(start);
+        }
+    }
     let classify = |start| (start, reader.classify(start, logs.remove(&start)));
     let found: Vec<(Start, Evidence)> = starts.into_iter().map(classify).collect();
 

@@ -73,6 +73,19 @@ struct StartProgress {
     heard_at: Option<Time>,
     /// The topics whose positions have the start.
     coverage: Coverage,
+    /// See `Progress::set_used`.
+    used: Option<UsedTopics>,
+}
+
+/// The topics on which a start has published. It has ended, and its node has started again.
+#[derive(Debug, Default)]
+pub struct UsedTopics {
+    /// Their sorted hashes. `None` if the logs don't list all of them.
+    pub hashes: Option<Vec<u64>>,
+    /// The topics that the logs would list.
+    pub coverage: Coverage,
+    /// The end of the longest log.
+    pub upto: u64,
 }
 
 #[derive(Debug, Default)]
@@ -133,9 +146,24 @@ impl StartProgress {
         self.recent.get(topic).map_or(self.upto, |recent| *recent.max(&self.upto))
     }
 
+    /// Whether the start has certainly never had a message on the topic.
+    fn has_not_used(&self, topic: &Topic) -> bool {
+        let Some(UsedTopics { hashes: Some(hashes), coverage, .. }) = &self.used else {
+            return false;
+        };
+        hashes.binary_search(&topic.hash64()).is_err()
+            && coverage.has(topic)
+            && !self.recent.contains_key(topic)
+    }
+
+    /// A node has the start's log up to this number.
+    fn find_log(&mut self, upto: u64) {
+        self.used.take_if(|used| used.upto < upto);
+    }
+
     /// The start has not ended, because its node has sent something.
     fn hear(&mut self, now: Time) {
-        self.ended = None;
+        (self.ended, self.used) = (None, None);
         (self.is_omitted, self.hidden) = (false, None);
         self.heard += 1;
         self.heard_at = Some(now);
@@ -194,7 +222,7 @@ impl Progress {
     }
 
     /// How far the subscribers of the topic have the messages of other nodes. The position omits
-    /// starts that ended much longer ago than the topic keeps messages.
+    /// starts that ended much longer ago than the topic keeps messages, and the `unused` ones.
     pub fn position(&self, topic: &Topic) -> Position {
         let age = LazyCell::new(|| self.rules.of(topic).unwrap_or(Keep::MAX).age);
         let is_old = |ended: Time| {
@@ -203,12 +231,32 @@ impl Progress {
         };
         let mut position = Position::default();
         for start in self.starts.iter().filter(|start| !start.is_omitted) {
-            let is_hidden = start.hidden.is_some() && !start.recent.contains_key(topic);
+            let is_hidden = start.hidden.is_some() && !start.recent.contains_key(topic)
+                || start.has_not_used(topic);
             if !start.ended.is_some_and(is_old) && start.coverage.has(topic) && !is_hidden {
                 position.set(start.start, start.of(topic));
             }
         }
         position
+    }
+
+    /// The ended starts that have never had a message on the topic.
+    pub fn unused(&self, topic: &Topic) -> Vec<Start> {
+        self.starts.iter().filter(|it| it.has_not_used(topic)).map(|it| it.start).collect()
+    }
+
+    /// The ended starts that `set_used` has not described, with their nodes.
+    pub fn without_used(&self) -> Vec<(Start, Arc<str>)> {
+        let is_open =
+            |it: &&StartProgress| it.ended.is_some() && it.used.is_none() && !it.is_omitted;
+        self.starts.iter().filter(is_open).map(|it| (it.start, it.node.clone())).collect()
+    }
+
+    /// Lets the positions of all other topics omit an ended start, until a longer log appears.
+    pub fn set_used(&mut self, start: Start, used: UsedTopics) {
+        if let Ok(start) = self.index(start).map(|at| &mut self.starts[at]) {
+            start.used = start.ended.and(Some(used));
+        }
     }
 
     /// The starts that the position of any topic may have.
@@ -393,6 +441,7 @@ impl Progress {
     pub fn learn(&mut self, start: Start, node: &Arc<str>, upto: u64, ended: Time) {
         let start = self.start(start, node);
         start.advance(upto);
+        start.find_log(upto);
         start.ended.get_or_insert(ended);
         start.hidden = None;
     }
@@ -424,10 +473,10 @@ impl Progress {
     /// A node has the start's log up to this number. If that is further than this node has read,
     /// the end is unread again.
     pub fn find_end(&mut self, start: Start, upto: u64) {
-        if let Ok(known) = self.index(start).map(|at| &mut self.starts[at])
-            && known.upto < upto
-        {
-            (known.ended, known.is_omitted) = (None, false);
+        let Ok(known) = self.index(start).map(|at| &mut self.starts[at]) else { return };
+        known.find_log(upto);
+        if known.upto < upto {
+            (known.ended, known.is_omitted, known.used) = (None, false, None);
         }
     }
 
@@ -439,6 +488,7 @@ impl Progress {
             if !start.is_omitted {
                 return true;
             }
+            start.used = None;
             let node = nodes.get_mut(&start.node);
             let may_return = node.is_some_and(|it| it.start.is_none_or(|it| it == start.start));
             if !may_return {
@@ -480,6 +530,7 @@ impl Progress {
                     heard,
                     heard_at,
                     coverage: Coverage::default(),
+                    used: None,
                 },
             );
             at

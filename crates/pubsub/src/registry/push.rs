@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 use waxwing_base::types::{Time, Topic};
 
@@ -239,17 +240,22 @@ impl Registry {
         }
     }
 
-    /// Reports a loss to the subscribers of `topic`, in order with the topic's messages. If the
-    /// topic has history, subscribers by name read the messages and get no gap.
+    /// Reports a loss to the subscribers of `topic`, in slices. If the topic has history,
+    /// subscribers by name read the messages and get no gap.
     pub fn push_gap(&self, topic: &Topic, gap: &Gap) {
         let has_history = self.history.keep(topic).is_some();
-        let stripe = self.stripe(topic).lock();
-        let direct = stripe.get(topic).map(|entry| &entry.subscribers);
-        for mailbox in direct.into_iter().flat_map(Subscribers::as_slice) {
-            if !has_history || mailbox.wants_each_match() {
-                mailbox.push_gap(gap.clone());
-            }
+        let stripe = self.stripe(topic);
+        let all = stripe.lock().get(topic).map(|it| it.subscribers.as_slice().to_vec());
+        for slice in all.unwrap_or_default().chunks(SLICE) {
+            let stripe = stripe.lock();
+            let Some(entry) = stripe.get(topic) else { break };
+            let stays = |it: &&Arc<Mailbox>| entry.subscribers.position(it.id()).is_some();
+            let lost = slice.iter().filter(|it| !has_history || it.wants_each_match());
+            lost.filter(stays).for_each(|mailbox| mailbox.push_gap(gap.clone()));
+            MutexGuard::unlock_fair(stripe);
         }
+        let stripe = stripe.lock();
+        let direct = stripe.get(topic).map(|entry| &entry.subscribers);
         let patterns = self.patterns.read();
         let matching = patterns.matching(topic).flat_map(|(_, subscribers)| subscribers.as_slice());
         // Subscribers that can't receive the topic have lost none of its messages.

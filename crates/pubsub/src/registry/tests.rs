@@ -241,6 +241,15 @@ async fn binary_topic_reaches_redis_subscribers_only() {
     assert_eq!(copies_and_gaps(&redis), 2);
 }
 
+#[test]
+fn gap_reaches_each_subscriber_of_a_large_topic_once() {
+    let (registry, topic) = (Registry::default(), topic("news"));
+    let all = Vec::from_iter((0..2 * SLICE as u64 + 1).map(mailbox));
+    all.iter().for_each(|it| _ = registry.subscribe(it, &topic));
+    registry.push_gap(&topic, &crate::Gap::possible(None, crate::GapReason::Link));
+    assert!(all.iter().all(|it| copies_and_gaps(it) == 1));
+}
+
 fn copies_and_gaps(mailbox: &Mailbox) -> usize {
     let mut all = 0;
     mailbox.take_entries(usize::MAX, &mut |_| all += 1);

@@ -12,7 +12,7 @@ const BYTES_MAX: usize = 1 << 20;
 pub(super) struct LongNames {
     /// By `Kind`.
     names: [BTreeSet<Box<[u8]>>; 3],
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl LongNames {

@@ -149,6 +149,12 @@ impl Session {
         Action::Done
     }
 
+    /// The size of the client's transaction, and of its channel names that are too long.
+    pub(crate) fn held_bytes(&self) -> usize {
+        let names = self.extras.as_ref().and_then(|extras| extras.long_names.as_ref());
+        self.transaction.as_ref().map_or(0, |it| it.commands.len()) + names.map_or(0, |it| it.bytes)
+    }
+
     fn end_transaction(&mut self) -> Option<Box<Transaction>> {
         self.attributes.set_queued(None);
         self.transaction.take()

@@ -1,7 +1,8 @@
 //! The time limit for writes of the HTTP servers. A client that sends requests but does not read
 //! the responses would otherwise keep them in memory forever.
 //!
-//! The guard also reports unread responses and incomplete requests to the memory budget.
+//! The guard also reports unread responses and incomplete requests to the memory budget, and notices
+//! a host that has vanished during an event stream.
 
 use std::io;
 use std::pin::Pin;
@@ -9,9 +10,10 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use tokio::io::{AsyncRead as _, ReadBuf};
+use tokio::net::TcpStream;
 use tokio::time::Sleep;
 
-use super::{Guard, Stream};
+use super::{AckWatch, Guard, Stream};
 use crate::memory::{Holding, UNSENT_BYTES_MIN};
 
 /// Fails when a write makes no progress for `within`.
@@ -24,12 +26,13 @@ pub struct StallGuard {
     received: usize,
     input: Holding,
     output: Holding,
+    acks: AckWatch,
 }
 
 impl StallGuard {
     pub fn new(within: Duration) -> Self {
-        let (input, output) = Default::default();
-        Self { within, waiting: None, received: 0, input, output }
+        let (input, output, acks) = Default::default();
+        Self { within, waiting: None, received: 0, input, output, acks }
     }
 
     /// Call this after each attempt to read.
@@ -37,6 +40,15 @@ impl StallGuard {
     pub fn hold_input(&mut self, cx: &Context<'_>, read: usize) -> io::Result<()> {
         self.received += read;
         self.input.check(cx, self.received)
+    }
+
+    /// Fails if the client's host acknowledges nothing. Call this before each attempt to read.
+    #[inline]
+    pub fn check_host(&mut self, cx: &mut Context<'_>, tcp: Option<&TcpStream>) -> io::Result<()> {
+        if self.acks.poll_lost(cx, tcp, || self.within) {
+            return Err(io::Error::new(io::ErrorKind::TimedOut, "the client's host has vanished"));
+        }
+        Ok(())
     }
 }
 
@@ -47,6 +59,7 @@ impl Guard for StallGuard {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        self.check_host(cx, stream.tcp())?;
         let before = buf.filled().len();
         let read = Pin::new(stream).poll_read(cx, buf);
         self.hold_input(cx, buf.filled().len() - before)?;
@@ -56,6 +69,7 @@ impl Guard for StallGuard {
     #[inline]
     fn hold_output(&mut self, cx: &Context<'_>, bytes: usize) -> io::Result<()> {
         self.received = 0;
+        self.acks.note_write(|| self.within);
         self.input.check(cx, 0)?;
         self.output.check(cx, if bytes == 0 { 0 } else { bytes + UNSENT_BYTES_MIN })
     }

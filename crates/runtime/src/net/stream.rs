@@ -1,11 +1,14 @@
 //! Byte streams.
 
+use std::any::Any;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::{fmt, io};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
+
+use crate::tls::ServerStream;
 
 /// A connection. Small writes are sent without delay (`TCP_NODELAY`).
 #[derive(Debug)]
@@ -15,9 +18,19 @@ pub enum Stream {
 }
 
 /// A connection with TLS, or one of another network.
-pub trait Duplex: AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin + 'static {}
+pub trait Duplex: AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin + Any {}
 
 impl<T: AsyncRead + AsyncWrite + fmt::Debug + Send + Sync + Unpin + 'static> Duplex for T {}
+
+impl Stream {
+    /// The host's socket, also below the TLS of an accepted connection.
+    pub(crate) fn tcp(&self) -> Option<&TcpStream> {
+        match self {
+            Self::Host(tcp) => Some(tcp),
+            Self::Other(other) => (&**other as &dyn Any).downcast_ref::<ServerStream>()?.tcp(),
+        }
+    }
+}
 
 impl From<TcpStream> for Stream {
     fn from(tcp: TcpStream) -> Self {

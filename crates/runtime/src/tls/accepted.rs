@@ -22,7 +22,7 @@ pub const HANDSHAKE_BYTES_MAX: usize = 16 << 10;
 /// rustls reads on to the end of the first record of data. This is room for it, and for one read.
 const READ_AHEAD_BYTES_MAX: usize = 22 << 10;
 
-pub(super) struct ServerStream {
+pub(crate) struct ServerStream {
     state: State,
     /// Receives the name of the caller. `None` if the port does not need it.
     name: Option<CallerName>,
@@ -66,6 +66,12 @@ impl ServerStream {
             LimitedStream { stream, left: Some(HANDSHAKE_BYTES_MAX + READ_AHEAD_BYTES_MAX) };
         let accept = TlsAcceptor::from(config).accept(stream);
         Self { state: State::Handshake(Box::new(accept)), name, port }
+    }
+
+    /// `None` until the handshake has ended.
+    pub(crate) fn tcp(&self) -> Option<&tokio::net::TcpStream> {
+        let State::Open(stream) = &self.state else { return None };
+        stream.get_ref().0.stream.tcp()
     }
 
     fn poll_open(

@@ -8,7 +8,7 @@ use waxwing_base::history_rules::Keep;
 use waxwing_base::types::{Namespace, Time, Topic};
 
 use super::topic::Floor;
-use super::{Content, Item, Log, Rank, Size, Stamp, TRACE_AGE, TRACE_MEMORY};
+use super::{Content, Item, Log, Rank, Size, Stamp, TRACE_MEMORY};
 
 /// The topic has left `Log::quiet`.
 pub(super) fn uncount(counts: &mut HashMap<Namespace, usize, RandomState>, topic: &Topic) {
@@ -153,7 +153,8 @@ impl Log {
 
     /// Like `forget_trace`, if the item is very old or if there are too many.
     pub(super) fn forget_old_trace(&mut self, now: Time) -> bool {
-        let is_old = |item: &Item| now.since(item.at) >= TRACE_AGE && !item.is_lost_value();
+        let age = self.limits().trace_age(self.traces());
+        let is_old = |item: &Item| now.since(item.at) >= age && !item.is_lost_value();
         (self.has_too_many_traces() || self.traces.values().next().is_some_and(is_old))
             && self.forget_trace()
     }

@@ -29,6 +29,8 @@ pub(super) struct Journal {
     topics: Option<Arc<StoredTopics>>,
     /// After a change of `topics`, the items after this number have yet to follow it.
     unchecked: Option<u64>,
+    /// The rows of these items must be written again.
+    has_wrong_times: bool,
     keys: Vec<(Namespace, KeyUse)>,
     /// While another instance reads the rows, new batches get one even if they are evicted at once.
     pub(super) appended: Vec<Item>,
@@ -101,6 +103,25 @@ impl Log {
     pub fn leave_store(&mut self) {
         let journal = std::mem::take(&mut self.journal);
         drop_table(journal.rows.len(), journal);
+    }
+
+    /// Lets `take_changes` return all rows again, because they have the times of a wrong clock.
+    pub fn rewrite_rows(&mut self) {
+        if self.journal.is_begun {
+            (self.journal.unchecked, self.journal.has_wrong_times) = (Some(0), true);
+        }
+    }
+
+    /// A slice of the changed rows behind a number. `take_changes` returns them too.
+    pub fn changed_rows(&self, after: u64) -> Vec<(u64, Option<Item>)> {
+        let Some(topics) = &self.journal.topics else { return Vec::new() };
+        let numbers = self.journal.changed.range(after + 1..).take(SLICE);
+        numbers.map(|number| (*number, self.row(*number, topics))).collect()
+    }
+
+    /// See `Items::has_lost_values`.
+    pub fn has_lost_values(&self) -> bool {
+        self.has_lost_values
     }
 
     /// Like `extend`, for items from this node's store.
@@ -203,12 +224,17 @@ impl Log {
                 if !is_stored && self.coverage.has(&topic) {
                     self.coverage = self.coverage.clone().limited_to(topics);
                 }
-                self.set_keep(&topic, rules.of(&topic).filter(|keep| keep.store));
+                // A start without rules stores all topics of restored logs.
+                let keep = rules.of(&topic);
+                if keep.is_some() || !is_stored {
+                    self.set_keep(&topic, keep.filter(|keep| keep.store));
+                }
             }
-            if is_stored != self.journal.rows.contains(&last) {
+            if self.journal.has_wrong_times || is_stored != self.journal.rows.contains(&last) {
                 self.take_row(last, topics, changes);
             }
         }
+        self.journal.has_wrong_times &= self.journal.unchecked.is_some();
         self.journal.unchecked.is_none()
     }
 
@@ -230,11 +256,15 @@ impl Log {
         false
     }
 
-    fn take_row(&mut self, number: u64, topics: &StoredTopics, changes: &mut LogChanges) {
+    fn row(&self, number: u64, topics: &StoredTopics) -> Option<Item> {
         let batch = self.batches.get(&number).map(LogContent::Batch);
         let entry = batch.or_else(|| self.traces.get(&number).map(LogContent::Trace));
         let stored = entry.filter(|entry| entry.topic().is_some_and(|topic| topics.has(topic)));
-        let item = stored.and_then(|entry| self.item(number, entry));
+        self.item(number, stored?)
+    }
+
+    fn take_row(&mut self, number: u64, topics: &StoredTopics, changes: &mut LogChanges) {
+        let item = self.row(number, topics);
         if item.is_some() {
             self.journal.rows.insert(number);
         } else if !self.journal.rows.remove(&number) {

@@ -46,6 +46,7 @@ impl Log {
             let mut items = if has(log) { log.state_of(topic, since) } else { unstored() };
             if let Some(messages) = messages {
                 let after = log.number_before(messages, since).max(messages.last_upto(oldest));
+                let after = log.hidden_of(topic).map_or(after, |hidden| hidden.number.max(after));
                 (items.keys, items.unlisted_upto) = log.last_keys(topic, after);
                 let at = messages.index_after(after);
                 next.extend(
@@ -84,7 +85,9 @@ impl Log {
 
     /// The result of a read, without messages and keys.
     fn state_of(&self, topic: &Topic, since: &Since) -> TopicItems {
-        let Floor { number, at } = self.floor_of(topic);
+        let floor = self.floor_of(topic);
+        let hidden = self.hidden_of(topic).filter(|hidden| hidden.number > floor.number);
+        let Floor { number, at } = hidden.unwrap_or(floor);
         let is_older = matches!(since, Since::Time(ms) if at < self.time(*ms));
         let (highest, is_value_lost) = self.value_of(topic);
         TopicItems {

@@ -12,7 +12,7 @@ use waxwing_base::types::{
 };
 
 use self::model::{EPOCH_MS, Model, Op, op};
-use super::{Content, Deletion, Log, LogLimits, Rank};
+use super::{Content, Deletion, Downtime, FEW_TRACES, Log, LogLimits, Rank};
 use crate::batch::Head;
 use crate::history::{Position, Since, Stamp};
 use crate::{Batch, MessagesBuilder, OnceKey, Origin};
@@ -371,4 +371,59 @@ fn flood_of_evicted_keys_spares_other_namespaces() {
     assert!(keys.memory() <= 100_000);
     assert_eq!(keys.of(&quiet).unwrap().len(), 1);
     assert_eq!(keys.of(&busy).unwrap().back().unwrap().first, 5_000);
+}
+
+/// A log with messages of the minutes 0 and 3, whose rule keeps them for five.
+fn restored_log(keep: Keep) -> Log {
+    let (origin, room) = (origin(1), topic("default", "room"));
+    let mut log = Log::new(origin.start());
+    for (number, minute) in [(1, 0), (2, 3)] {
+        let batch = batch(&origin, &room, (number, 1), minute * 60_000, 1);
+        log.append(&batch, None, keep, Time::ZERO + Duration::from_mins(minute));
+    }
+    log.set_downtime(Downtime::default());
+    log
+}
+
+#[test]
+fn downtime_in_doubt_hides_messages_and_evicts_none() {
+    let (room, now) = (topic("default", "room"), Time::ZERO + Duration::from_mins(4));
+    let (mut log, mut values) = (restored_log(Keep::DEFAULT), restored_log(LATEST));
+    for (minutes, is_in_doubt, floor, kept) in
+        [(120, true, 2, 2), (2, true, 1, 2), (0, true, 0, 2), (2, false, 1, 1), (9, false, 2, 0)]
+    {
+        let downtime = Downtime { length: Duration::from_mins(minutes), is_in_doubt, at: now };
+        for log in [&mut log, &mut values] {
+            log.follow_clock(minutes * 60_000, downtime);
+            while log.expire(now) {}
+        }
+        let read = log.read(&room, &Since::Position(Position::default()), usize::MAX);
+        let found = (read.floor, numbers(&read.batches), log.report().messages);
+        assert_eq!(found, (floor, Vec::from_iter(floor + 1..=2), kept), "{downtime:?}");
+        assert_eq!(numbers(&values.read(&room, &Since::Latest, usize::MAX).batches), [2]);
+    }
+}
+
+#[test]
+fn read_since_a_time_follows_a_jump_of_the_clock() {
+    let (mut log, hours) = (restored_log(Keep::DEFAULT), 2 * 3_600_000);
+    log.follow_clock(hours, Downtime::default());
+    let read = log.read(&topic("default", "room"), &Since::Time(hours + 60_000), usize::MAX);
+    assert_eq!(numbers(&read.batches), [2]);
+}
+
+#[test]
+fn most_expired_topics_leave_after_a_few_ages() {
+    let (origin, age) = (origin(1), Duration::from_secs(10));
+    let mut log = Log::new(origin.start());
+    log.set_limits(LogLimits { age, ..LogLimits::NONE });
+    for number in 1..=10_000 {
+        let batch =
+            batch(&origin, &topic("default", &format!("order:{number}")), (number, 1), 0, 1);
+        log.append(&batch, None, Keep { age, ..Keep::DEFAULT }, Time::ZERO);
+    }
+    for (seconds, traces) in [(59, 10_000), (60, FEW_TRACES)] {
+        while log.expire(Time::ZERO + Duration::from_secs(seconds)) {}
+        assert_eq!(log.traces(), traces);
+    }
 }

@@ -1,0 +1,142 @@
+//! Protects stored messages from a start with a wrong clock, or without its rules. A row on the disk
+//! says when the node last ran, and whether it had a file with rules.
+//!
+//! Invariant: neither mistake evicts a message if it is corrected in time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use waxwing_base::history_rules::{Keep, StoredTopics};
+use waxwing_base::types::Time;
+use waxwing_pubsub::history::Log;
+use waxwing_pubsub::history::log::{CLOCK_JUMP, Downtime};
+use waxwing_runtime::log;
+use waxwing_store::{Key, Section, SharedStore};
+
+use super::Storing;
+use super::codec::Moment;
+use crate::HistoryService;
+use crate::codec::millis;
+
+/// How often a node writes the row. A restart must not look like a jump of the clock.
+pub(super) const ROW_INTERVAL: Duration = Duration::from_secs(CLOCK_JUMP.as_secs() / 2);
+/// A node trusts its clock after this time.
+const DOUBT_TIME: Duration = Duration::from_hours(1);
+
+/// How this start differs from the last one.
+#[derive(Debug, Default)]
+pub(super) struct LastRun {
+    doubt: Option<ClockDoubt>,
+    downtime: Downtime,
+    /// The wall clock's time at `Time::ZERO`, from the last call of `follow_clock`.
+    epoch_ms: Option<u64>,
+    /// Whether the last start had no file with rules, and whether this one has one.
+    had_no_file: bool,
+    has_file: bool,
+    /// The stored topics of restored logs, if this start lacks its rules, and for how long.
+    spared: Option<(Arc<StoredTopics>, Time)>,
+}
+
+/// A start whose clock is far ahead of the row, after a long stop or by mistake.
+#[derive(Debug, Clone, Copy)]
+struct ClockDoubt {
+    /// When the node last ran, in milliseconds since 1970.
+    last_ms: u64,
+    began: Time,
+}
+
+impl ClockDoubt {
+    fn of(last_ms: u64, at: Moment) -> Option<Self> {
+        (at.unix_ms > last_ms + millis(CLOCK_JUMP)).then_some(Self { last_ms, began: at.now })
+    }
+
+    /// The downtime that the clock shows. `None` once the clock is trusted.
+    fn downtime(self, at: Moment) -> Option<Duration> {
+        let length = at.unix_ms_of(self.began).saturating_sub(self.last_ms);
+        (at.now < self.began + DOUBT_TIME).then(|| Duration::from_millis(length))
+    }
+}
+
+impl LastRun {
+    fn downtime(&mut self, at: Moment) -> Downtime {
+        let length = self.doubt.and_then(|doubt| doubt.downtime(at));
+        let is_in_doubt = length.is_some();
+        let length = length.unwrap_or(self.downtime.length);
+        self.downtime = Downtime { length, is_in_doubt, at: at.now };
+        self.downtime
+    }
+}
+
+impl Storing {
+    /// The topics that restored logs keep in the store, if those are not the ones of the rules.
+    pub(crate) fn spared_topics(&self, now: Time) -> Option<Arc<StoredTopics>> {
+        let spared = self.last_run.lock().spared.clone();
+        spared.filter(|(_, until)| now < *until).map(|(topics, _)| topics)
+    }
+}
+
+impl HistoryService {
+    pub(super) async fn read_last_run(&self, store: &SharedStore) -> Result<(), String> {
+        let rows = store.read(Section::LastRun.all()).await?;
+        if let Some((last_ms, flags)) = rows.first().and_then(|(_, it)| it.split_first_chunk()) {
+            let mut last_run = self.storing.last_run.lock();
+            last_run.doubt = ClockDoubt::of(u64::from_be_bytes(*last_ms), Moment::of(self.clock));
+            last_run.had_no_file = flags.first() == Some(&1);
+        }
+        Ok(())
+    }
+
+    /// The next start inherits a doubt, and the time without rules.
+    pub(super) fn last_run_row(&self) -> (Key, Option<Vec<u8>>) {
+        let is_sparing = self.storing.spared_topics(self.clock.now()).is_some();
+        let flag = u8::from(!self.storing.last_run.lock().has_file && !is_sparing);
+        let row = [&self.trusted_ms().to_be_bytes()[..], &[flag]].concat();
+        (Section::LastRun.key(&[]), Some(row))
+    }
+
+    /// The time in milliseconds since 1970, without a downtime that is in doubt.
+    pub(super) fn trusted_ms(&self) -> u64 {
+        let (downtime, without) = self.downtime();
+        if downtime.is_in_doubt { without.unix_ms } else { self.clock.unix_ms() }
+    }
+
+    /// The downtime, and both clocks without it.
+    pub(super) fn downtime(&self) -> (Downtime, Moment) {
+        let at = Moment::of(self.clock);
+        let downtime = self.storing.last_run.lock().downtime(at);
+        (downtime, Moment { unix_ms: at.unix_ms.saturating_sub(millis(downtime.length)), ..at })
+    }
+
+    /// Lets the logs follow the wall clock, which may have jumped.
+    pub(crate) fn follow_clock(&self) {
+        let (history, epoch_ms) =
+            (self.registry.history(), Moment::of(self.clock).unix_ms_of(Time::ZERO));
+        let (downtime, _) = self.downtime();
+        let former = self.storing.last_run.lock().epoch_ms.replace(epoch_ms);
+        history.each_log(|log| log.follow_clock(epoch_ms, downtime));
+        // If the jump is the mistake, the new rows only make their messages stay longer.
+        if former.is_some_and(|former| epoch_ms > former + millis(CLOCK_JUMP)) {
+            history.each_log(Log::rewrite_rows);
+        }
+    }
+
+    /// Call this before `begin_storing` if the node has an application's file or an access file.
+    pub fn note_rules_file(&self) {
+        self.storing.last_run.lock().has_file = true;
+    }
+
+    /// Spares the restored logs if this start has no rules, and lacks the file of the last one.
+    pub(super) fn spare_without_rules(&self) {
+        let has_rules = !self.storing.rules.lock().0.is_empty();
+        let has_logs = self.registry.history().copies.lock().has_restored();
+        let mut last_run = self.storing.last_run.lock();
+        if has_logs && !has_rules && !last_run.has_file && !last_run.had_no_file {
+            log::warn!(
+                "this node has stored history, but no rules; it serves none of it, and deletes it \
+                 within a day; to keep it, start the node with --app-file or --access-file"
+            );
+            let until = self.clock.now() + Keep::MAX.age;
+            last_run.spared = Some((Arc::new(StoredTopics::all()), until));
+        }
+    }
+}
