@@ -122,6 +122,10 @@ impl Simulation {
             }
             let mut config = host::config(&settings, node, &cluster)?;
             config.cluster.expect = plan.expect.max(1);
+            if plan.faults.iter().any(|it| matches!(it.1, Fault::WrongClock | Fault::ClockJump)) {
+                // Its file keeps the incarnations of the node in order.
+                config.node.data_dir = Some(cluster.disks.create(&host::name(node))?);
+            }
             config.node.zone = format!("zone-{}", node % plan.zones);
             if plan.has_small_limit && seed % 5 == 4 {
                 config.limits.namespace_history = SMALL_LIMIT;
@@ -290,6 +294,7 @@ impl Simulation {
             }
             Fault::WrongClock | Fault::ClockJump => {
                 let restarted = if matches!(fault, Fault::WrongClock) { &all[..] } else { &[] };
+                self.clients.has_wrong_clock.set(true);
                 self.kill_for(restarted, short / 4, &[])?;
                 self.cluster.set_clock_error(node, *self.rng.pick(&[25, -25]));
                 self.kill_for(&[], Duration::ZERO, restarted)?;
@@ -306,11 +311,13 @@ impl Simulation {
                 self.cluster.start(node);
             }
             Fault::NoRules => {
-                for has_rules in [false, true] {
-                    all.iter().for_each(|it| self.cluster.set_rules(*it, has_rules));
-                    self.kill_for(&all, short / 4, &all)?;
-                    self.cluster.run_for(lasts)?;
-                }
+                all.iter().for_each(|it| self.cluster.set_rules(*it, false));
+                self.kill_for(&all, short / 4, &all)?;
+                self.cluster.run_for(lasts)?;
+                all.iter().for_each(|it| self.cluster.set_rules(*it, true));
+                let (kind, time) = (TroubleKind::NoRules, begun..=self.clients.now());
+                self.troubles.insert(0, Trouble { kind, nodes: all.clone(), time });
+                self.kill_for(&all, short / 4, &all)?;
             }
             Fault::PowerCut => self.kill_for(&all, lasts, &all)?,
             _ => self.kill_for(&[node], lasts, &[node])?,
@@ -330,6 +337,7 @@ impl Simulation {
         // Observations are some milliseconds old.
         self.cluster.run_for(CHECK_INTERVAL / 4)?;
         self.until_recovered(self.clients.plan.nodes)?;
+        self.clients.has_wrong_clock.set(false);
         let trouble = self.troubles.last_mut().ok_or("no fault has begun")?;
         trouble.time = *trouble.time.start()..=self.clients.now();
         Ok(())

@@ -39,6 +39,7 @@ pub(super) struct Clients {
     pub(super) models: RefCell<Vec<TopicModel>>,
     /// Publishers and the moderator work while this is set.
     pub(super) is_changing: Cell<bool>,
+    pub(super) has_wrong_clock: Cell<bool>,
     pub(super) open_changes: Cell<usize>,
     pub(super) recovered: Cell<u64>,
     nodes: Nodes,
@@ -82,6 +83,7 @@ impl Clients {
         Self {
             models: RefCell::new(plan.topics.iter().map(|_| TopicModel::default()).collect()),
             is_changing: Cell::new(true),
+            has_wrong_clock: Cell::default(),
             open_changes: Cell::new(0),
             recovered: Cell::new(0),
             connections: RefCell::default(),
@@ -289,7 +291,9 @@ impl Clients {
     ) -> Option<String> {
         let (name, begun) = (self.plan.topics[topic].name.clone(), self.now());
         // An age reveals each eviction, and would end the checks.
-        let since = if self.plan.topics[topic].may_evict { "" } else { since };
+        let may_evict = self.plan.topics[topic].may_evict;
+        // "The clock of the node that you ask converts an age into a time."
+        let since = if may_evict || self.has_wrong_clock.get() { "" } else { since };
         let request = HistoryRequest { topic: name, since: since.to_owned(), limit: 1_000 };
         let page = self.call(node, ANSWERED_WITHIN, async |it| it.history(request).await).await?;
         let (time, messages) =

@@ -41,6 +41,8 @@ pub(super) enum TroubleKind {
     Purge,
     /// A stopped node loses its disk, or a part of it.
     LostDisk,
+    /// The nodes run without their rules.
+    NoRules,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -278,6 +280,8 @@ impl Judge<'_> {
         let is_gone = self.has(Outage, outage)
             // "Reads can report `unknown_start`, because later ones may be missing."
             || self.has(TroubleKind::LostDisk, 0..=at)
+            // "Reads then report `unknown_start` for the starts without rules."
+            || self.has(TroubleKind::NoRules, 0..=at)
             // "[...] or while `limits.history` is full."
             || self.plan.has_small_limit
                 && [Away, Paused, CutOff].iter().any(|it| self.has(*it, away.clone()));
@@ -420,7 +424,9 @@ impl Judge<'_> {
         // No report excuses the loss of a stored message whose disk is intact.
         let needs_all =
             *kind == ReadKind::Final && self.topic.is_stored && !self.plan.has_small_limit;
-        if *kind == ReadKind::Values || loss.is_some() && !needs_all {
+        // "It logs a warning, and serves no stored message."
+        let is_unserved = *kind == ReadKind::Value && self.has(TroubleKind::NoRules, time.clone());
+        if *kind == ReadKind::Values || is_unserved || loss.is_some() && !needs_all {
             return Ok(());
         }
         // "Each side knows only its own messages [...] until the partition ends." "It is then
