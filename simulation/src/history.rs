@@ -122,7 +122,7 @@ impl Simulation {
             }
             let mut config = host::config(&settings, node, &cluster)?;
             config.cluster.expect = plan.expect.max(1);
-            if plan.faults.iter().any(|it| matches!(it.1, Fault::WrongClock | Fault::ClockJump)) {
+            if plan.faults.iter().any(|it| matches!(it.1, Fault::WrongClock)) {
                 // Its file keeps the incarnations of the node in order.
                 config.node.data_dir = Some(cluster.disks.create(&host::name(node))?);
             }
@@ -252,9 +252,9 @@ impl Simulation {
             Fault::OneWay | Fault::Cut => (TroubleKind::OneWay, vec![node, other]),
             Fault::PowerCut | Fault::DrainAll => (TroubleKind::Outage, all.clone()),
             Fault::PauseAndKill => (TroubleKind::Double, vec![node, other]),
-            Fault::LateNode | Fault::WrongClock | Fault::ClockJump | Fault::NoRules => {
-                (TroubleKind::Double, all.clone())
-            }
+            // The others refuse the node, so it starts alone.
+            Fault::WrongClock => (TroubleKind::Several, all.clone()),
+            Fault::LateNode | Fault::NoRules => (TroubleKind::Double, all.clone()),
         };
         let (begun, short) = (self.clients.now(), self.rng.ms(1_000..2_500));
         self.troubles.push(Trouble { kind, nodes, time: begun..=u64::MAX });
@@ -292,12 +292,11 @@ impl Simulation {
                 })?;
                 self.kill_for(&all, lasts, &all)?;
             }
-            Fault::WrongClock | Fault::ClockJump => {
-                let restarted = if matches!(fault, Fault::WrongClock) { &all[..] } else { &[] };
+            Fault::WrongClock => {
                 self.clients.has_wrong_clock.set(true);
-                self.kill_for(restarted, short / 4, &[])?;
+                all.iter().for_each(|it| self.cluster.kill(*it));
                 self.cluster.set_clock_error(node, *self.rng.pick(&[25, -25]));
-                self.kill_for(&[], Duration::ZERO, restarted)?;
+                self.kill_for(&[], short / 4, &all)?;
                 self.cluster.run_for(lasts)?;
                 self.cluster.set_clock_error(node, 0);
             }

@@ -1,8 +1,8 @@
 //! Lists the topics of starts that have ended, so that the positions of other topics can omit them.
 //! Otherwise each restart would lengthen each position for the age of its topic.
 //!
-//! Invariant: a start is listed only after its node has restored its logs, and from the logs of all
-//! live nodes. So no longer log appears later, unless a node with a disk was missing.
+//! Invariant: a start is listed only after its node is ready again, and from the logs of all live
+//! nodes. If a longer log appears later, positions have the start until it is listed again.
 
 use std::sync::Arc;
 

@@ -51,8 +51,7 @@ pub fn admits(is_page: bool) -> bool {
     !is_refused
 }
 
-/// For a refusal without `admits`.
-pub fn count_refusal() {
+pub(crate) fn count_refusal() {
     metrics::counter!(names::MEMORY_SHED, "action" => "refused").increment(1);
     HAS_REFUSED.store(true, Ordering::Relaxed);
 }

@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
@@ -34,6 +34,8 @@ const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows-1");
 const CACHE_BYTES: usize = 8 << 20;
 /// Number of rows in one step of `Store::shrink`. Each may need a page of the reserve.
 const SHRINK_ROWS: usize = 256;
+/// Other writes can use the reserve, so the store fills it after so many calls of `set_caught_up`.
+const RESERVE_ROUNDS: u64 = 60;
 
 #[derive(Debug, Clone)]
 pub struct DiskStore(Arc<Disk>);
@@ -48,8 +50,8 @@ struct Disk {
     is_behind: AtomicBool,
     hides_loss: AtomicBool,
     is_full: AtomicBool,
-    /// The reserve is incomplete, and the file may have free pages.
-    needs_reserve: AtomicBool,
+    /// Number of calls of `set_caught_up`.
+    rounds: AtomicU64,
 }
 
 impl DiskStore {
@@ -63,7 +65,7 @@ impl DiskStore {
             is_behind: dir.join(BEHIND_FILE).exists().into(),
             hides_loss: false.into(),
             is_full: false.into(),
-            needs_reserve: true.into(),
+            rounds: 0.into(),
         }))
     }
 
@@ -141,7 +143,6 @@ impl Disk {
 
     fn shrink(&self, Changes { cleared, mut rows }: Changes) -> Result<(), String> {
         files::release_reserve(&self.dir);
-        self.needs_reserve.store(true, Ordering::Relaxed);
         let step = |rows: &[(Key, Option<Vec<u8>>)]| {
             let changes = Changes { cleared: Vec::new(), rows: rows.to_vec() };
             self.with(|database| write(database, &changes))
@@ -162,9 +163,9 @@ impl Disk {
         shrunk
     }
 
-    /// Returns the free pages of the file to the disk, if that has no room for the reserve.
-    fn restore_reserve(&self) {
-        if !files::fill_reserve(&self.dir) {
+    /// With `may_compact`, it returns the free pages of the file to a disk without room.
+    fn restore_reserve(&self, may_compact: bool) {
+        if !files::fill_reserve(&self.dir) && may_compact {
             let _ = self.with(|database| Ok(database.compact(CompactionMode::Balanced)?));
             files::fill_reserve(&self.dir);
         }
@@ -282,9 +283,11 @@ impl Store for DiskStore {
             // If the file stays, the next start reports a needless loss.
             let _ = self.run(|disk| Ok(fs::remove_file(disk.dir.join(BEHIND_FILE)))).await;
         }
-        if self.0.needs_reserve.swap(false, Ordering::Relaxed) || was_behind {
-            let restore = |disk: &Disk| {
-                disk.restore_reserve();
+        if self.0.rounds.fetch_add(1, Ordering::Relaxed).is_multiple_of(RESERVE_ROUNDS)
+            || was_behind
+        {
+            let restore = move |disk: &Disk| {
+                disk.restore_reserve(was_behind);
                 Ok(())
             };
             let _ = self.run(restore).await;

@@ -292,7 +292,7 @@ impl Clients {
         let (name, begun) = (self.plan.topics[topic].name.clone(), self.now());
         // An age reveals each eviction, and would end the checks.
         let may_evict = self.plan.topics[topic].may_evict;
-        // "The clock of the node that you ask converts an age into a time."
+        // "The node converts an age into a time with its own clock."
         let since = if may_evict || self.has_wrong_clock.get() { "" } else { since };
         let request = HistoryRequest { topic: name, since: since.to_owned(), limit: 1_000 };
         let page = self.call(node, ANSWERED_WITHIN, async |it| it.history(request).await).await?;

@@ -1081,7 +1081,24 @@ scenarios! {
         recover 3
         clock 0 n0 n1 n2
         wait 15000
+        read n1 log:0 paid
+        kill n0
+        wait 10000
         read n1 log:0 paid",
+
+    restart_after_long_stop_keeps_new_messages: "
+        nodes 1 with disks
+        publish n0 log:0 expired
+        kill n0
+        clock 25 n0
+        start n0
+        recover 1
+        publish n0 log:0 paid
+        wait 2000
+        kill n0
+        start n0
+        recover 1
+        read n0 log:0 paid",
 
     messages_from_a_slow_clock_survive_its_correction: "
         nodes 1 with disks

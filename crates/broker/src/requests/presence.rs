@@ -312,8 +312,7 @@ impl BrokerInner {
             let (room, full) = if has_memory {
                 self.presence_room(owner, tracks, limits)
             } else {
-                memory::count_refusal();
-                (0, BrokerError::MemoryShort)
+                (0, memory_short())
             };
             if room > 0 {
                 let (fitting, rest) = tracks.split_at(room.min(tracks.len()));
@@ -400,13 +399,16 @@ pub(crate) fn answer_of(done: Result<Tracked, TrackError>) -> TrackResult {
         Ok(Tracked { reference, .. }) => Ok(reference.to_string()),
         Err(TrackError::NotTracked) => Err(BrokerError::NotTracked),
         Err(TrackError::NotOwner) => Err(BrokerError::NotOwner),
-        Err(TrackError::Grows) => {
-            memory::count_refusal();
-            Err(BrokerError::MemoryShort)
-        }
+        Err(TrackError::Grows) => Err(memory_short()),
         Err(TrackError::Moved) => Err(BrokerError::Superseded),
         Err(error) => Err(BrokerError::Invalid(error.to_string())),
     }
+}
+
+/// Counts the refusal, unless only a peer is full.
+fn memory_short() -> BrokerError {
+    memory::admits(false);
+    BrokerError::MemoryShort
 }
 
 pub(crate) fn check_key(key: &str, id: &str, limits: &Limits) -> Result<(), BadKey> {

@@ -216,6 +216,8 @@ impl ReconcileLoop {
                 error = format!("{error:#}"),
                 "control failed to reconcile; it tries again"
             );
+            // Without a group, nothing else shows that the store has failed.
+            self.store_failed |= shared.group().is_none() && shared.is_durable();
         }
         self.run_leader_tasks().await;
     }

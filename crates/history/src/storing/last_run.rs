@@ -1,7 +1,8 @@
-//! Protects stored messages from a start with a wrong clock, or without its rules. A row on the disk
+//! Keeps stored messages through a start with a wrong clock, or without rules. A row on the disk
 //! says when the node last ran, and whether it had a file with rules.
 //!
-//! Invariant: neither mistake evicts a message if it is corrected in time.
+//! Invariant: a wrong clock evicts no message for an hour, and missing rules evict none that is
+//! younger than a day. Limits of size still apply.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +31,8 @@ pub(super) struct LastRun {
     downtime: Downtime,
     /// The wall clock's time at `Time::ZERO`, from the last call of `follow_clock`.
     epoch_ms: Option<u64>,
-    /// Whether the last start had no file with rules, and whether this one has one.
-    had_no_file: bool,
+    /// The rules of the stored logs are from no file.
+    may_lack_file: bool,
     has_file: bool,
     /// The stored topics of restored logs, if this start lacks its rules, and for how long.
     spared: Option<(Arc<StoredTopics>, Time)>,
@@ -42,18 +43,19 @@ pub(super) struct LastRun {
 struct ClockDoubt {
     /// When the node last ran, in milliseconds since 1970.
     last_ms: u64,
-    began: Time,
+    began: Moment,
 }
 
 impl ClockDoubt {
     fn of(last_ms: u64, at: Moment) -> Option<Self> {
-        (at.unix_ms > last_ms + millis(CLOCK_JUMP)).then_some(Self { last_ms, began: at.now })
+        (at.unix_ms > last_ms + millis(CLOCK_JUMP)).then_some(Self { last_ms, began: at })
     }
 
-    /// The downtime that the clock shows. `None` once the clock is trusted.
+    /// The downtime that the clock shows. A jump ahead adds nothing. `None` once it is trusted.
     fn downtime(self, at: Moment) -> Option<Duration> {
-        let length = at.unix_ms_of(self.began).saturating_sub(self.last_ms);
-        (at.now < self.began + DOUBT_TIME).then(|| Duration::from_millis(length))
+        let began_ms = at.unix_ms_of(self.began.now).min(self.began.unix_ms);
+        let length = Duration::from_millis(began_ms.saturating_sub(self.last_ms));
+        (at.now < self.began.now + DOUBT_TIME).then_some(length)
     }
 }
 
@@ -81,7 +83,7 @@ impl HistoryService {
         if let Some((last_ms, flags)) = rows.first().and_then(|(_, it)| it.split_first_chunk()) {
             let mut last_run = self.storing.last_run.lock();
             last_run.doubt = ClockDoubt::of(u64::from_be_bytes(*last_ms), Moment::of(self.clock));
-            last_run.had_no_file = flags.first() == Some(&1);
+            last_run.may_lack_file = flags.first() == Some(&1);
         }
         Ok(())
     }
@@ -96,25 +98,23 @@ impl HistoryService {
 
     /// The time in milliseconds since 1970, without a downtime that is in doubt.
     pub(super) fn trusted_ms(&self) -> u64 {
-        let (downtime, without) = self.downtime();
-        if downtime.is_in_doubt { without.unix_ms } else { self.clock.unix_ms() }
+        let Downtime { length, is_in_doubt, .. } = self.downtime();
+        self.clock.unix_ms().saturating_sub(if is_in_doubt { millis(length) } else { 0 })
     }
 
-    /// The downtime, and both clocks without it.
-    pub(super) fn downtime(&self) -> (Downtime, Moment) {
-        let at = Moment::of(self.clock);
-        let downtime = self.storing.last_run.lock().downtime(at);
-        (downtime, Moment { unix_ms: at.unix_ms.saturating_sub(millis(downtime.length)), ..at })
+    pub(super) fn downtime(&self) -> Downtime {
+        self.storing.last_run.lock().downtime(Moment::of(self.clock))
     }
 
     /// Lets the logs follow the wall clock, which may have jumped.
     pub(crate) fn follow_clock(&self) {
         let (history, epoch_ms) =
             (self.registry.history(), Moment::of(self.clock).unix_ms_of(Time::ZERO));
-        let (downtime, _) = self.downtime();
+        let downtime = self.downtime();
         let former = self.storing.last_run.lock().epoch_ms.replace(epoch_ms);
         history.each_log(|log| log.follow_clock(epoch_ms, downtime));
-        // If the jump is the mistake, the new rows only make their messages stay longer.
+        history.copies.lock().set_downtime(downtime);
+        // If the new time is wrong, the new rows only delay evictions.
         if former.is_some_and(|former| epoch_ms > former + millis(CLOCK_JUMP)) {
             history.each_log(Log::rewrite_rows);
         }
@@ -130,7 +130,7 @@ impl HistoryService {
         let has_rules = !self.storing.rules.lock().0.is_empty();
         let has_logs = self.registry.history().copies.lock().has_restored();
         let mut last_run = self.storing.last_run.lock();
-        if has_logs && !has_rules && !last_run.has_file && !last_run.had_no_file {
+        if has_logs && !has_rules && !last_run.has_file && !last_run.may_lack_file {
             log::warn!(
                 "this node has stored history, but no rules; it serves none of it, and deletes it \
                  within a day; to keep it, start the node with --app-file or --access-file"

@@ -71,6 +71,7 @@ impl HistoryService {
         let storing = &self.storing;
         let headers = self.read_headers(store).await?;
         self.read_last_run(store).await?;
+        self.follow_clock();
         self.read_notes(store, Section::Notes.all()).await?;
         self.read_deletions(store, 0).await?;
         storing.stage.send_modify(|stage| stage.has_read_notes = true);
@@ -193,7 +194,13 @@ impl HistoryService {
                 );
             }
         }
-        if changes.is_empty() { Ok(()) } else { store.write(Arc::new(changes)).await }
+        if changes.is_empty() {
+            return Ok(());
+        }
+        match store.write(Arc::new(changes.clone())).await {
+            Err(_) if store.is_full() => store.shrink(changes).await,
+            written => written,
+        }
     }
 
     async fn restore_logs(
@@ -240,7 +247,8 @@ impl HistoryService {
         }
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
         let after = held.map_or(0, |(_, log)| log.upto);
-        let (downtime, at) = self.downtime();
+        let (downtime, at) = (self.downtime(), Moment::of(self.clock));
+        let at = Moment { now: at.now + downtime.length, ..at };
         let Some(mut items) = self.read_items(store, start, header, after, at).await? else {
             return Ok(());
         };

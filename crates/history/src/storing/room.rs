@@ -1,10 +1,10 @@
 //! Makes room on a full disk. The writer repeats a failed write until it succeeds, so the removals
-//! of evicted messages would wait behind it for good. These removals are written first instead.
+//! of evicted messages would never be written. They are written first instead.
 //!
 //! Invariants:
 //!
 //! - No log gets longer in the store, because the rows in front of the new ones could be missing.
-//! - A header covers the removed rows before they go, and each later header does too.
+//! - The store has a header with the log's floor before it removes rows. No later one is lower.
 //! - The journals keep their changes, so the writer repeats them in its usual order.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,12 +19,23 @@ use crate::HistoryService;
 type Rows = BTreeMap<Key, Option<Vec<u8>>>;
 
 impl HistoryService {
-    /// Removes what the logs have lost, from the store and from the write that has `failed`.
-    pub(super) async fn make_room(&self, store: &SharedStore, failed: &mut Changes) {
+    /// Removes evicted and deleted messages from the store, and from the write that has `failed`.
+    pub(super) async fn make_room(
+        &self,
+        store: &SharedStore,
+        failed: &mut Changes,
+        clears_unrestored: bool,
+    ) {
         let Ok(stored) = self.read_headers(store).await.map(BTreeMap::from_iter) else { return };
+        let has_unrestored = self.storing.headers.lock().values().any(Option::is_none);
+        if clears_unrestored && has_unrestored && self.restore_abandoned(store).await.is_ok() {
+            // The others are dropped logs from here on.
+            for (start, header) in self.storing.headers.lock().iter_mut() {
+                *header = header.take().or_else(|| stored.get(start).cloned());
+            }
+        }
         let mut unwritten = Rows::from_iter(std::mem::take(&mut failed.rows));
         let mut starts = BTreeSet::from_iter(stored.keys().copied());
-        // The writer removes an unrestored log only after a look at the peers.
         starts.retain(|start| self.storing.headers.lock().get(start) != Some(&None));
         let in_store = |log: &mut Log| starts.extend(log.is_in_store().then(|| log.start()));
         self.registry.history().each_log(in_store);

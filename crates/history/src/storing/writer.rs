@@ -50,7 +50,8 @@ struct Writer<'a> {
     /// The time of the newest row with keys, while the store may have one.
     keys_ms: Option<u64>,
     was_slow: bool,
-    /// Whether a full disk has lost rows since the writer took the changes of its current log.
+    began: Time,
+    /// Whether `make_room` has run since the writer took the changes of its current log.
     has_made_room: bool,
     /// When to write the row of `last_run` again.
     run_due: Time,
@@ -81,10 +82,11 @@ impl HistoryService {
             bytes: 0,
             keys_ms,
             was_slow: false,
+            began: self.clock.now(),
             has_made_room: false,
             run_due: Time::ZERO,
         };
-        let (began, mut ticks) = (self.clock.now(), self.clock.ticks(UPKEEP_INTERVAL));
+        let mut ticks = self.clock.ticks(UPKEEP_INTERVAL);
         // This node's next numbers at the last ticks.
         let mut numbers = VecDeque::from([0; UNREAD_TICKS]);
         loop {
@@ -101,9 +103,7 @@ impl HistoryService {
             let is_flush = flushes > storing.stage.borrow().flushed;
             let unread = if self.overlap.is_on() { numbers[0] } else { u64::MAX };
             if storing.is_used() && (is_tick || is_flush) {
-                // `restore_abandoned` would wait for a slow peer, and so would the publishes.
-                let is_due = self.clock.now() - began >= UNRESTORED_TIME && !self.has_slow_peer();
-                writer.write_all(unread, is_due).await;
+                writer.write_all(unread, writer.may_clear_unrestored()).await;
             } else if storing.is_used() {
                 // Many small writes delay a publish less than one large write at each tick.
                 if writer.add_copies(|copy| !copy.is_closed).await.is_none() {
@@ -119,6 +119,11 @@ impl HistoryService {
 }
 
 impl Writer<'_> {
+    fn may_clear_unrestored(&self) -> bool {
+        // `restore_abandoned` would wait for a slow peer, and so would the publishes.
+        self.service.clock.now() - self.began >= UNRESTORED_TIME && !self.service.has_slow_peer()
+    }
+
     async fn write_own_log(&mut self, unread: u64) {
         let service = self.service;
         let (history, storing) = (service.registry.history(), &service.storing);
@@ -180,7 +185,7 @@ impl Writer<'_> {
         let (has_deleted, notes) = {
             let mut notes = service.storing.notes.lock();
             if !self.store.is_shared() {
-                notes.roster().update(self.listed_starts(), now_ms);
+                notes.roster().update(self.listed_starts(), service.clock.unix_ms());
             }
             (notes.has_new_deletions(), notes.take_changes(&service.hasher, now_ms))
         };
@@ -412,7 +417,8 @@ impl Writer<'_> {
             storing.fail(error);
             sleep(ERROR_PAUSE).await;
             if self.store.is_full() {
-                self.service.make_room(self.store, Arc::make_mut(&mut changes)).await;
+                let failed = Arc::make_mut(&mut changes);
+                self.service.make_room(self.store, failed, self.may_clear_unrestored()).await;
                 self.has_made_room = true;
             }
         }

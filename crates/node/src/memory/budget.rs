@@ -2,7 +2,7 @@
 //!
 //! | Share | Rule |
 //! | --- | --- |
-//! | 45% | history may take less and less: 45% of the memory at first, and 3% at a share of 70%; it keeps up to 12% of what it had |
+//! | 45% | history may take less and less: 45% of the memory at first, and 3% at a share of 70%; it keeps what it had, up to 12% |
 //! | 50% | slow clients may hold as much as is free below 80% |
 //! | 55% | gRPC connections are read slowly |
 //! | 70% | a new page needs the place of one that has left |
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn full_node_keeps_a_small_history_but_lets_none_grow() {
+    fn full_node_keeps_history_without_growth() {
         let mut kept = None;
         for (used, history, expected) in [
             (6_000, 500, None),

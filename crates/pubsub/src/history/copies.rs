@@ -42,7 +42,7 @@ use waxwing_base::history_rules::HistoryRules;
 
 use super::OTHER_INSTANCE;
 use super::budget::{HeldLog, NamespaceSums};
-use super::log::{DeletedCount, Deletion, Items, Log, LogLimits, LogReport, NewerTopics};
+use super::log::{DeletedCount, Deletion, Downtime, Items, Log, LogLimits, LogReport, NewerTopics};
 use super::position::Start;
 
 /// New positions omit a start after the age of their topic and this time.
@@ -64,6 +64,8 @@ pub struct Copies {
     /// The latest deletions, the oldest first. Copies from other holders may lack them.
     deleted: VecDeque<(Time, Deletion)>,
     limits: Option<LogLimits>,
+    /// See `set_downtime`.
+    downtime: Option<Downtime>,
     /// Number of copies that have begun so far.
     begun: u64,
     /// For these copies and this node's own log.
@@ -199,6 +201,10 @@ impl Copies {
             }
         }
         copy.idle_since = None;
+        let is_new_restored = copy.upto() == 0 && !items.coverage.is_complete();
+        if let Some(downtime) = self.downtime.filter(|_| is_new_restored) {
+            copy.growing().set_downtime(downtime);
+        }
         copy.growing().set_limits(self.limits.unwrap_or(LogLimits::NONE));
         copy.growing().extend(items, rules);
         let upto = copy.upto();
@@ -292,6 +298,12 @@ impl Copies {
             let (logs, node) = (copy.iter_mut().flat_map(LogCopy::logs), &*name);
             logs.map(move |log| HeldLog { log, node, live_number })
         })
+    }
+
+    /// While this node doubts its downtime, it also doubts that of the restored logs that it
+    /// receives, because the clocks of linked nodes agree.
+    pub fn set_downtime(&mut self, downtime: Downtime) {
+        self.downtime = downtime.is_in_doubt.then_some(downtime);
     }
 
     pub fn set_limits(&mut self, limits: LogLimits) {

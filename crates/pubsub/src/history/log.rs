@@ -86,7 +86,7 @@ impl LogLimits {
         (self.bytes / 2).min(self.memory / 4)
     }
 
-    /// How long an item without messages stays in a log that has so many of them.
+    /// The lifetime of an item without messages, in a log that has `traces` such items.
     fn trace_age(self, traces: u64) -> Duration {
         if traces > FEW_TRACES { TRACE_AGE.min(self.age * 3 + OLD_AFTER) } else { TRACE_AGE }
     }
@@ -106,7 +106,7 @@ const KEEP_UNKNOWN: Keep = Keep { latest: false, ..Keep::MAX };
 /// How long an item without messages stays. This is longer than any rule keeps messages. So a
 /// client that returns in that time learns that it has missed nothing on a quiet topic.
 const TRACE_AGE: Duration = Duration::from_secs(Keep::MAX.age.as_secs() * 3 / 2);
-/// Further items stay only for a few ages of the longest rule.
+/// Number of items without messages that stay for `TRACE_AGE`.
 const FEW_TRACES: u64 = 4_096;
 
 /// Approximate size of an item without messages in a call.
@@ -158,7 +158,7 @@ pub struct Log {
     upto: u64,
     /// The time in milliseconds since 1970 at `Time::ZERO`, when the newest batch was published.
     epoch_ms: u64,
-    /// Only in a log from this node's store.
+    /// Only in a restored log.
     downtime: Option<Downtime>,
     coverage: Coverage,
     journal: Journal,

@@ -257,7 +257,8 @@ fn best_versions(parts: Vec<LogPart>, answers: &Answers) -> BTreeMap<Start, LogP
     // Two nodes with the same copy may have evicted different messages.
     let rank = |log: &LogPart| {
         let generation = log.generation.filter(|_| !answers.is_outdated(log));
-        (log.generation.is_none(), generation, log.upto, Reverse(log.items.floor))
+        let (floor, has_messages) = (Reverse(log.items.floor), !log.items.batches.is_empty());
+        (log.generation.is_none(), generation, log.upto, floor, has_messages)
     };
     let mut logs = BTreeMap::<Start, LogPart>::new();
     for mut part in parts {

@@ -75,6 +75,8 @@ struct StartProgress {
     coverage: Coverage,
     /// See `Progress::set_used`.
     used: Option<UsedTopics>,
+    /// The end of the longest log that a node has had since the start has ended.
+    longest: u64,
 }
 
 /// The topics on which a start has published. It has ended, and its node has started again.
@@ -158,6 +160,7 @@ impl StartProgress {
 
     /// A node has the start's log up to this number.
     fn find_log(&mut self, upto: u64) {
+        self.longest = self.longest.max(upto);
         self.used.take_if(|used| used.upto < upto);
     }
 
@@ -255,7 +258,8 @@ impl Progress {
     /// Lets the positions of all other topics omit an ended start, until a longer log appears.
     pub fn set_used(&mut self, start: Start, used: UsedTopics) {
         if let Ok(start) = self.index(start).map(|at| &mut self.starts[at]) {
-            start.used = start.ended.and(Some(used));
+            let hashes = used.hashes.filter(|_| used.upto >= start.longest);
+            start.used = start.ended.and(Some(UsedTopics { hashes, ..used }));
         }
     }
 
@@ -531,6 +535,7 @@ impl Progress {
                     heard_at,
                     coverage: Coverage::default(),
                     used: None,
+                    longest: 0,
                 },
             );
             at

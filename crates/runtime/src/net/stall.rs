@@ -1,8 +1,8 @@
 //! The time limit for writes of the HTTP servers. A client that sends requests but does not read
 //! the responses would otherwise keep them in memory forever.
 //!
-//! The guard also reports unread responses and incomplete requests to the memory budget, and notices
-//! a host that has vanished during an event stream.
+//! The guard also reports unread responses and incomplete requests to the memory budget, and
+//! notices a host that has vanished during an event stream.
 
 use std::io;
 use std::pin::Pin;

@@ -11,7 +11,7 @@ use waxwing_base::types::{Time, Topic};
 use super::Log;
 use super::topic::Floor;
 
-/// The wall clock has jumped if it differs so much from the monotonic one.
+/// The smallest change of the wall clock that counts as a jump.
 pub const CLOCK_JUMP: Duration = Duration::from_secs(120);
 
 /// How long the node was stopped before this start.
@@ -24,7 +24,7 @@ pub struct Downtime {
 }
 
 impl Log {
-    /// Call this after `restore`, whose items must have times without the downtime.
+    /// Call this before `extend`, or after `restore` with items whose times are later by its length.
     pub fn set_downtime(&mut self, downtime: Downtime) {
         self.downtime = Some(downtime);
     }

@@ -381,14 +381,14 @@ fn value_replaces_only_announced_messages() {
 }
 
 #[test]
-fn position_omits_unused_start_until_a_longer_log_appears() {
+fn longer_log_returns_unused_start_to_positions() {
     let (mut progress, start) = (Progress::default(), origin(1).start());
     let [used, other] = ["used", "other"].map(|name| topic("default", name));
-    progress.learn(start, &"a".into(), 7, Time::ZERO);
+    progress.learn(start, &"a".into(), 5, Time::ZERO);
     let hashes = Some(vec![used.hash64()]);
     progress.set_used(start, UsedTopics { hashes, upto: 5, ..UsedTopics::default() });
-    for (found, expected) in [(5, None), (6, Some(7))] {
+    for (found, expected) in [(5, None), (6, Some(5))] {
         progress.find_end(start, found);
-        assert_eq!([&used, &other].map(|it| progress.position(it).get(start)), [Some(7), expected]);
+        assert_eq!([&used, &other].map(|it| progress.position(it).get(start)), [Some(5), expected]);
     }
 }
