@@ -352,6 +352,13 @@ def unfinished_commands(site: Site) -> None:
     send_unfinished(site.redis, command("PUBLISH", "uploads", "x" * LARGE)[:-3])
 
 
+def held_by_redis(request: bytes, reply: bytes, site: Site) -> None:
+    """Each client reads its reply, so only what the node keeps of the request stays."""
+    for _ in range(5_000):
+        with suppress(Failed):
+            exchange(site.redis(), request, reply)
+
+
 def unfinished_calls(site: Site, method: str) -> None:
     message = struct.pack("!xI", LARGE) + b"x" * (LARGE - 1)
     frames = (http2_frame(DATA, 0, message[at : at + 16_384]) for at in range(0, LARGE, 16_384))
@@ -380,6 +387,7 @@ def storm_of_pages(site: Site) -> None:
             return
 
 
+TRANSACTION = command("MULTI") + command("PUBLISH", "uploads", "x" * 60_000)
 #: Each load, with the actions of `waxwing_memory_shed_total` of which it must cause one.
 CASES: dict[str, tuple[Callable[[Site], None], str]] = {
     "stalled-phoenix": (partial(stall, Site.page, 520, 2), "closed"),
@@ -393,6 +401,8 @@ CASES: dict[str, tuple[Callable[[Site], None], str]] = {
     "unfinished-web": (lambda site: unfinished_bodies(site, site.web), "closed refused"),
     "unfinished-http": (lambda site: unfinished_bodies(site, site.node.http), "closed refused"),
     "unfinished-redis": (unfinished_commands, "closed"),
+    "unfinished-multi": (partial(held_by_redis, TRANSACTION, b"+QUEUED"), "closed"),
+    "long-names": (partial(held_by_redis, command("SUBSCRIBE", "x" * 60_000), b":1\r\n"), "closed"),
     "unfinished-session": (lambda site: unfinished_calls(site, "Session/Open"), "closed"),
     "unfinished-call": (lambda site: unfinished_calls(site, "PubSub/Publish"), "closed"),
     "connections": (storm_of_connections, "closed refused"),
