@@ -104,7 +104,8 @@ impl Cluster {
             .map(|i| {
                 let args = options.args(i, &cluster_name, &ports, mesh.as_ref(), dir.path());
                 let prefix = options.lab.as_ref().map(|lab| lab.prefix(i)).unwrap_or_default();
-                Node::new(i, ports[i], args, dir.path(), options.descriptors).with_prefix(prefix)
+                Node::new(i, ports[i], args, dir.path(), options.descriptors)
+                    .with(prefix, options.key.clone())
             })
             .collect();
         // The first call builds the program, which is no part of the cluster's age.

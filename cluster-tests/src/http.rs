@@ -42,7 +42,8 @@ pub async fn post(
     in_time(address, &format!("POST {path}"), headers, body).await
 }
 
-async fn in_time(
+/// Like `request`, with a time limit.
+pub async fn in_time(
     address: SocketAddr,
     line: &str,
     headers: &str,

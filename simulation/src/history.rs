@@ -248,7 +248,7 @@ impl Simulation {
             Fault::Idle => return self.cluster.run_for(lasts),
             Fault::Kill | Fault::FullDisk | Fault::ReadOnlyDisk => (TroubleKind::Away, vec![node]),
             Fault::Pause if lasts < CUT_OFF_AFTER => (TroubleKind::Paused, vec![node]),
-            Fault::Pause | Fault::Isolate => (TroubleKind::CutOff, vec![node]),
+            Fault::Pause | Fault::Isolate | Fault::ClockJump => (TroubleKind::CutOff, vec![node]),
             Fault::OneWay | Fault::Cut => (TroubleKind::OneWay, vec![node, other]),
             Fault::PowerCut | Fault::DrainAll => (TroubleKind::Outage, all.clone()),
             Fault::PauseAndKill => (TroubleKind::Double, vec![node, other]),
@@ -297,6 +297,11 @@ impl Simulation {
                 all.iter().for_each(|it| self.cluster.kill(*it));
                 self.cluster.set_clock_error(node, *self.rng.pick(&[25, -25]));
                 self.kill_for(&[], short / 4, &all)?;
+                self.cluster.run_for(lasts)?;
+                self.cluster.set_clock_error(node, 0);
+            }
+            Fault::ClockJump => {
+                self.cluster.set_clock_error(node, *self.rng.pick(&[25, -25]));
                 self.cluster.run_for(lasts)?;
                 self.cluster.set_clock_error(node, 0);
             }

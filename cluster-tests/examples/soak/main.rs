@@ -4,12 +4,15 @@
 //! every published message must have arrived or be covered by a gap. Then nodes restart without
 //! other faults, and the history is checked.
 //!
+//! Three further nodes receive ever new topics, users and tenants meanwhile (`churn`).
+//!
 //! The exit code is 1 if a guarantee is broken or a resource keeps growing, and 2 if the run is
 //! inconclusive.
 //!
 //! If network namespaces are available, half of the node pairs are connected directly, and their
 //! connections can be cut in one direction. Proxies connect the other pairs.
 
+mod churn;
 mod load;
 mod nemesis;
 mod report;
@@ -28,6 +31,7 @@ use cluster_tests::history::Recorder;
 use cluster_tests::rng::Rng;
 use waxwing_runtime::supervise::Clock;
 
+use churn::Churn;
 use load::Load;
 use report::Report;
 use testbed::{SURVIVOR, Testbed};
@@ -66,6 +70,7 @@ async fn soak(arguments: &Arguments) -> Report {
     let mut rng = Rng::new(arguments.seed);
     let clock = Clock::new();
     let testbed = Testbed::start(clock).await;
+    let churn = Churn::start().await.expect("the further nodes start");
     let mut report = Report::new(arguments.minutes, arguments.seed, testbed.not_run());
     let start = clock.now();
     let length = Duration::from_secs(arguments.minutes * 60);
@@ -76,7 +81,15 @@ async fn soak(arguments: &Arguments) -> Report {
         let load = Load::start(&testbed, &recorder, &mut rng, round);
         let began = clock.now();
         let remaining = length.saturating_sub(began.since(start));
-        let tally = nemesis::run(&testbed, &recorder, rng.fork(), ROUND.min(remaining)).await;
+        let lasts = ROUND.min(remaining);
+        let (tally, visits) = tokio::join!(
+            nemesis::run(&testbed, &recorder, rng.fork(), lasts),
+            churn.round(round, lasts)
+        );
+        match visits {
+            Ok(visits) => report.visits += visits,
+            Err(error) => report.violation(round, &format!("churn: {error:#}")),
+        }
         match testbed.until_converged().await {
             Ok(took) => report.converged(took),
             Err(why) => report.violation(round, &why),
@@ -102,7 +115,8 @@ async fn soak(arguments: &Arguments) -> Report {
         for node in testbed.cluster().nodes().iter().filter(|node| node.panicked()) {
             report.violation(round, &format!("{} panicked: {}", node.name, node.log.display()));
         }
-        if let Err(error) = report.resources.sample(testbed.cluster().node(SURVIVOR)).await {
+        if let Err(error) = report.resources.sample(testbed.cluster().node(SURVIVOR), &churn).await
+        {
             report.violation(round, &format!("read the resources: {error:#}"));
         }
         eprintln!("round {round}: {}", report.line());

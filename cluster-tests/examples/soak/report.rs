@@ -44,6 +44,8 @@ pub(crate) struct Report {
     resumes: u64,
     /// Number of operations by kind and outcome.
     operations: BTreeMap<String, u64>,
+    /// Complete visits of `churn`.
+    pub(crate) visits: u64,
     messages_published: u64,
     messages_checked: u64,
     /// Number of events that watchers received.
@@ -233,6 +235,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut row = |name: &str, value: String| writeln!(f, "{name:<48} {value:>12}");
         row("minutes, seed, rounds", format!("{}, {}, {}", self.minutes, self.seed, self.rounds))?;
+        row("churn: visits", self.visits.to_string())?;
         row("messages published", self.messages_published.to_string())?;
         row("messages delivered and checked", self.messages_checked.to_string())?;
         row("messages/s", format!("{:.0}", self.rate()))?;

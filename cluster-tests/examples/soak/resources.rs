@@ -1,4 +1,5 @@
-//! The memory, tasks and open files of the node that is never killed.
+//! The memory, tasks and open files of the two nodes that are never killed, and the disk of the one
+//! that stores history.
 //!
 //! Invariant: each sample is from the end of a round, when no client is connected.
 
@@ -6,6 +7,8 @@ use std::time::Duration;
 
 use cluster_tests::cluster::Node;
 use serde::Serialize;
+
+use crate::churn::Churn;
 
 /// A run needs this many samples for a verdict: two for each third.
 pub(crate) const SAMPLES_MIN: usize = 6;
@@ -15,11 +18,6 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
 pub(crate) struct Resource {
     pub(crate) name: &'static str,
     pub(crate) samples: Vec<u64>,
-    #[serde(skip)]
-    metric: &'static str,
-    /// The divisor from the metric to a sample.
-    #[serde(skip)]
-    unit: f64,
     /// The largest tolerated rise from one third of the run to the next.
     #[serde(skip)]
     tolerance: u64,
@@ -39,35 +37,40 @@ impl Resource {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Resources(pub(crate) [Resource; 3]);
+pub(crate) struct Resources(pub(crate) [Resource; 7]);
 
 impl Default for Resources {
     fn default() -> Self {
-        let resource = |name, metric, unit, tolerance| Resource {
-            name,
-            samples: Vec::new(),
-            metric,
-            unit,
-            tolerance,
-        };
-        Self([
-            resource("memory in KiB", "process_resident_memory_bytes", 1024.0, 2048),
-            resource("tasks", "waxwing_tasks", 1.0, 1),
-            resource("open files", "process_open_fds", 1.0, 1),
-        ])
+        let resource = |(name, tolerance)| Resource { name, samples: Vec::new(), tolerance };
+        let all = [
+            ("memory in KiB", 2048),
+            ("tasks", 1),
+            ("open files", 1),
+            ("churn: memory in KiB", 2048),
+            ("churn: tasks", 1),
+            ("churn: open files", 1),
+            ("churn: disk in KiB", 2048),
+        ];
+        Self(all.map(resource))
     }
 }
 
 impl Resources {
-    pub(crate) async fn sample(&mut self, node: &Node) -> anyhow::Result<()> {
-        let metrics = tokio::time::timeout(ANSWERED_WITHIN, node.metrics()).await??;
-        for Resource { samples, metric, unit, .. } in &mut self.0 {
-            let value = metrics.sum(metric, &[]);
-            anyhow::ensure!(value > 0.0, "/metrics lacks {metric}");
-            samples.push((value / *unit) as u64);
-        }
+    pub(crate) async fn sample(&mut self, node: &Node, churn: &Churn) -> anyhow::Result<()> {
+        let (mixed, churned) = (of_node(node).await?, of_node(churn.survivor()).await?);
+        let values = mixed.into_iter().chain(churned).chain([churn.disk_bytes()? >> 10]);
+        self.0.iter_mut().zip(values).for_each(|(resource, value)| resource.samples.push(value));
         Ok(())
     }
+}
+
+/// Memory in KiB, tasks and open files.
+async fn of_node(node: &Node) -> anyhow::Result<[u64; 3]> {
+    let metrics = tokio::time::timeout(ANSWERED_WITHIN, node.metrics()).await??;
+    let names = ["process_resident_memory_bytes", "waxwing_tasks", "process_open_fds"];
+    let [memory, tasks, files] = names.map(|name| metrics.sum(name, &[]) as u64);
+    anyhow::ensure!(memory > 0 && tasks > 0 && files > 0, "/metrics lacks one of {names:?}");
+    Ok([memory >> 10, tasks, files])
 }
 
 #[cfg(test)]
@@ -84,7 +87,7 @@ mod tests {
             (&[20, 40, 50, 50, 50, 50], false),
             (&[50, 60, 50, 70, 50, 80], false),
         ] {
-            let [_, tasks, _] = Resources::default().0;
+            let [_, tasks, ..] = Resources::default().0;
             let tasks = Resource { samples: samples.to_vec(), ..tasks };
             assert_eq!(tasks.keeps_growing(), is_growth, "{samples:?}");
         }

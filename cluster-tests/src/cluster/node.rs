@@ -24,6 +24,8 @@ pub struct Node {
     descriptors: Option<u64>,
     /// Command that runs the node elsewhere, for example in a network namespace.
     prefix: Vec<String>,
+    /// See `Options::key`.
+    key: Option<String>,
     process: Mutex<Option<Process>>,
 }
 
@@ -49,12 +51,13 @@ impl Node {
             args,
             descriptors,
             prefix: Vec::new(),
+            key: None,
             process: Mutex::default(),
         }
     }
 
-    pub(super) fn with_prefix(self, prefix: Vec<String>) -> Self {
-        Self { prefix, ..self }
+    pub(super) fn with(self, prefix: Vec<String>, key: Option<String>) -> Self {
+        Self { prefix, key, ..self }
     }
 
     pub(super) fn start(&self) {
@@ -102,15 +105,19 @@ impl Node {
     }
 
     pub async fn status(&self) -> anyhow::Result<Status> {
-        let response = http::get(self.ports.http, "/status").await?;
-        ensure!(response.status == 200, "/status returned {}: {}", response.status, response.body);
-        Status::parse(&response.body)
+        Status::parse(&self.get("/status").await?)
     }
 
     pub async fn metrics(&self) -> anyhow::Result<Metrics> {
-        let response = http::get(self.ports.http, "/metrics").await?;
-        ensure!(response.status == 200, "/metrics returned {}: {}", response.status, response.body);
-        Ok(Metrics(response.body))
+        self.get("/metrics").await.map(Metrics)
+    }
+
+    async fn get(&self, path: &str) -> anyhow::Result<String> {
+        let header = self.key.as_ref().map(|key| format!("authorization: Bearer {key}\r\n"));
+        let (line, header) = (format!("GET {path}"), header.unwrap_or_default());
+        let response = http::in_time(self.ports.http, &line, &header, "").await?;
+        ensure!(response.status == 200, "{path} returned {}: {}", response.status, response.body);
+        Ok(response.body)
     }
 
     pub fn log_text(&self) -> String {

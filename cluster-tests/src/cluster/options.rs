@@ -17,6 +17,8 @@ pub struct Options {
     pub order: Order,
     /// Content of the secret file. A cluster on loopback needs no secret.
     pub secret: Option<String>,
+    /// The access key that reads the status and the metrics.
+    pub key: Option<String>,
     /// Defaults to a name that is unique within this test run.
     pub cluster_name: Option<String>,
     /// Replaces the default name of each node.

@@ -12,6 +12,7 @@ use crate::connection::Argument;
 
 const READ: &str = "SELECT * FROM waxwing._read_history($1, $2, $3, $4)";
 const WRITE: &str = "SELECT waxwing._write_history($1, $2, $3, $4)";
+const CLOCK: &str = "SELECT (extract(epoch FROM clock_timestamp()) * 1000)::int8";
 /// Limits for one call, so that it ends in time.
 const PAGE_ROWS: i64 = 10_000;
 const PAGE_BYTES: i64 = 8 << 20;
@@ -48,6 +49,11 @@ impl Store for Database {
             (&values, Type::BYTEA_ARRAY),
         ];
         self.rows(WRITE, &arguments).await.map(drop).map_err(|error| error.to_string())
+    }
+
+    async fn clock_ms(&self) -> Result<Option<u64>, String> {
+        let rows = self.rows(CLOCK, &[]).await.map_err(|error| error.to_string())?;
+        Ok(rows.first().and_then(|row| row.get::<_, i64>(0).try_into().ok()))
     }
 
     fn is_shared(&self) -> bool {

@@ -418,7 +418,7 @@ impl HistoryService {
     fn forgotten_upto(&self, End { number, at }: End, since: &Since) -> u64 {
         let ago_ms = u64::try_from((self.clock.now() - at).as_millis()).unwrap_or(u64::MAX);
         match since {
-            Since::Time(ms) if *ms > self.clock.unix_ms().saturating_sub(ago_ms) => 0,
+            Since::Time(ms) if *ms > self.now_ms().saturating_sub(ago_ms) => 0,
             Since::Position(_)
             | Since::Time(_)
             | Since::Last(_)

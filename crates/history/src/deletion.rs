@@ -109,7 +109,7 @@ impl HistoryService {
 
     /// Remembers the key of a deleted message.
     pub(super) fn keep_key(&self, key: Option<KeyUse>) {
-        key.into_iter().for_each(|key| self.registry.keys().set_deleted(key, self.clock.unix_ms()));
+        key.into_iter().for_each(|key| self.registry.keys().set_deleted(key, self.now_ms()));
     }
 
     /// Waits until the store and the copy of this node's log have followed all deletions so far.
@@ -163,7 +163,7 @@ impl HistoryService {
 
     /// Also returns the key of the one message that the deletion names.
     async fn delete_on_all(&self, deletion: Deletion) -> (DeletionResult, Option<KeyUse>) {
-        let stamp = self.registry.history().stamps.take(self.clock.unix_ms(), 1);
+        let stamp = self.registry.history().stamps.take(self.now_ms(), 1);
         let call = Call::Delete(deletion.clone(), stamp);
         let here = async {
             let is_prepared = self.before_deletion().await;

@@ -52,7 +52,7 @@ impl HistoryService {
             // `learn_keys` skips later messages, because they arrive by themselves.
             let Some(arrived) = self.registry.position(topic).get(*start) else { continue };
             let Some(upto) = self.learn_from(&source, learned).await else { return false };
-            self.learned_keys.0.lock().insert(source, (upto.min(arrived), self.clock.unix_ms()));
+            self.learned_keys.0.lock().insert(source, (upto.min(arrived), self.now_ms()));
         }
         true
     }
@@ -60,7 +60,7 @@ impl HistoryService {
     /// Learns the keys after a number. Returns the end of the log.
     async fn learn_from(&self, (node, start, topic): &Source, mut after: u64) -> Option<u64> {
         loop {
-            let now_ms = self.clock.unix_ms();
+            let now_ms = self.now_ms();
             let from_ms = now_ms.saturating_sub(WINDOW_MS);
             let call = Call::TopicKeys { topic: topic.clone(), start: *start, after, from_ms };
             let reply = if *node == self.name {

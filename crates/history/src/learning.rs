@@ -150,14 +150,14 @@ impl HistoryService {
     /// Meets the peers when the members change, and at each `MEETING_INTERVAL`.
     pub(super) async fn follow_peers(&self) {
         let (mut members, mut live) = (self.membership.watch(), BTreeSet::new());
-        let (mut due, mut day) = (Time::ZERO, self.clock.unix_ms() / DAY_MS);
+        let (mut due, mut day) = (Time::ZERO, self.now_ms() / DAY_MS);
         loop {
             if self.registry.history().is_on() {
                 self.learn_ended_starts().await;
                 let peers = self.membership.members().live_peers().map(Member::replica).collect();
                 let has_changed = std::mem::replace(&mut live, peers) != live;
                 // The notes of a peer also change when it forgets deletions.
-                let is_same_day = std::mem::replace(&mut day, self.clock.unix_ms() / DAY_MS) == day;
+                let is_same_day = std::mem::replace(&mut day, self.now_ms() / DAY_MS) == day;
                 self.learning.met.lock().retain(|peer| is_same_day && live.contains(peer));
                 if has_changed || !is_same_day || self.clock.now() >= due || !self.has_witnesses() {
                     let has_all = self.meet().await;

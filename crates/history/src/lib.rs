@@ -35,6 +35,7 @@
 //! - `learning`: finds the starts that this node has missed.
 //! - `used_topics`: lets positions omit the ended starts that had no message on their topic.
 //! - `witnesses`: decides whether this node has met enough nodes to prove a read complete.
+//! - `wall_clock`: the time of messages, which follows a jump of the host's clock late.
 //! - `upkeep`: ages, limits and marks.
 //! - `latest`: announces the values of topics with `latest`.
 //! - `value_keys`: looks up their idempotency keys.
@@ -69,6 +70,7 @@ mod tests;
 mod upkeep;
 mod used_topics;
 mod value_keys;
+mod wall_clock;
 mod witnesses;
 
 use std::collections::{BTreeSet, HashMap};
@@ -131,6 +133,7 @@ pub struct HistoryService {
     limits: LimitsHandle,
     supervisor: Supervisor,
     clock: Clock,
+    wall_clock: wall_clock::WallClock,
     peers: OnceLock<Arc<dyn calls::PeerCalls>>,
     reads: reads::ReadQueue,
     copier: copier::CopierState,
@@ -189,6 +192,7 @@ impl HistoryService {
             limits,
             supervisor,
             clock,
+            wall_clock: wall_clock::WallClock::new(storing::codec::Moment::of(clock)),
             peers: OnceLock::new(),
             reads: reads::ReadQueue::default(),
             copier: copier::CopierState::default(),
@@ -273,10 +277,16 @@ impl HistoryService {
 
     /// Drops all messages if the cluster has forgotten this node. The node has then missed
     /// deletions whose answers did not name it. Call this before any message leaves a log.
+    ///
+    /// A node that stores on its disk keeps them, as after a stop: the answers have named it, and
+    /// the notes of its peers have the deletions.
     pub fn clear_if_forgotten(&self) {
         let times = self.membership.times_forgotten();
         let history = self.registry.history();
-        if self.times_forgotten.fetch_max(times, Ordering::AcqRel) < times && history.is_on() {
+        if self.times_forgotten.fetch_max(times, Ordering::AcqRel) < times
+            && history.is_on()
+            && !self.storing.is_on_disk()
+        {
             log::warn!(
                 "dropped the history of this node: the cluster had forgotten the node, so it may have missed deletions"
             );

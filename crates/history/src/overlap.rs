@@ -112,7 +112,7 @@ impl HistoryService {
         let starts: Vec<Start> = overlap.state.lock().logs.keys().copied().collect();
         self.write_relay(database, listed, false).await.ok()?;
         self.follow_logs().await.then_some(())?;
-        let since_ms = self.clock.unix_ms().saturating_sub(DELETIONS_MS);
+        let since_ms = self.now_ms().saturating_sub(DELETIONS_MS);
         self.read_deletions(database, since_ms).await.ok()?;
         for start in starts {
             self.read_relay(database, start).await.ok()?;

@@ -163,7 +163,7 @@ impl HistoryService {
             let mut groups = VecDeque::from(group(self.reads.next().await));
             while !groups.is_empty() {
                 let next: Vec<&Group> = groups.iter().take(TOPICS_MAX).collect();
-                let (recent, now_ms) = (Arc::new(self.recent_starts()), self.clock.unix_ms());
+                let (recent, now_ms) = (Arc::new(self.recent_starts()), self.now_ms());
                 let [unread, late] = {
                     let progress = self.registry.history().progress.lock();
                     [progress.unread(), progress.late()].map(Arc::new)
@@ -290,7 +290,7 @@ impl HistoryService {
                 let mut missed = merge(answers.clone(), wanted);
                 let progress = &self.registry.history().progress;
                 missed.replaced = missed.value_stamp.map(|it| progress.lock().replaced_by(it));
-                self.registry.learn_keys(&group.topic, &missed.keys, self.clock.unix_ms());
+                self.registry.learn_keys(&group.topic, &missed.keys, self.now_ms());
                 Arc::new(missed)
             });
             let next = || Since::Position(missed.position.clone());

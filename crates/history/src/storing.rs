@@ -115,6 +115,11 @@ impl Storing {
         self.store.get().is_some_and(|store| store.hides_loss())
     }
 
+    /// Whether this node stores topics on a disk of its own.
+    pub(super) fn is_on_disk(&self) -> bool {
+        self.store.get().is_some_and(|store| !store.is_shared()) && !self.topics().is_empty()
+    }
+
     fn is_used(&self) -> bool {
         !self.topics().is_empty() || !self.headers.lock().is_empty()
     }

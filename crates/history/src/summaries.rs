@@ -84,7 +84,7 @@ fn is_empty(parts: &[LogPart]) -> bool {
 /// Removes the parts of each empty summary that equals the last empty one with parts.
 fn omit_repeated(topics: &mut [Vec<LogPart>]) {
     let state = |LogPart { start, generation, upto, items, is_newer, is_old }: &LogPart| {
-        let items = (items.floor, items.next, items.is_value_lost, items.highest);
+        let items = (items.floor, items.has_hidden, items.next, items.is_value_lost, items.highest);
         (*start, *generation, *upto, items, *is_newer, *is_old)
     };
     let mut last: &[LogPart] = &[];

@@ -93,10 +93,11 @@ impl HistoryService {
                     continue;
                 }
             }
+            self.follow_host_clock();
             if self.registry.has_keys() {
                 let limit = self.limits.get().history / HISTORY_BYTES_PER_KEY;
-                self.registry.keys().expire(limit, self.clock.unix_ms());
-                self.learned_keys.expire(self.clock.unix_ms());
+                self.registry.keys().expire(limit, self.now_ms());
+                self.learned_keys.expire(self.now_ms());
             }
             if !history.is_on() {
                 continue;
@@ -107,7 +108,7 @@ impl HistoryService {
                 rules.tick(next);
                 rules.now().clone()
             };
-            self.rules_age.note(&rules, self.clock.unix_ms());
+            self.rules_age.note(&rules, self.now_ms());
             // Messages that were on their way into a log at a change still have the former rule.
             self.apply_rules(&former[0]);
             if !Arc::ptr_eq(&former[1], &rules) {

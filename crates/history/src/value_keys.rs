@@ -167,7 +167,7 @@ impl HistoryService {
     }
 
     fn seen_here(&self, topic: &Topic, key: OnceKey) -> Option<SeenKey> {
-        let seen = self.registry.keys().get(topic.namespace(), key, self.clock.unix_ms());
+        let seen = self.registry.keys().get(topic.namespace(), key, self.now_ms());
         seen.filter(|it| !it.is_lost)
     }
 

@@ -41,6 +41,8 @@ pub(super) struct GossipSocket {
     incarnation: AtomicU64,
     sequence: AtomicU64,
     messages: AtomicU32,
+    /// Number of accepted datagrams. Each has a time that agrees with this node's clock.
+    pub(super) accepted: AtomicU64,
     message_max: usize,
     keyring: RwLock<Arc<Keyring>>,
     dial: BTreeMap<NodeName, SocketAddr>,
@@ -117,6 +119,7 @@ impl GossipSocket {
             incarnation: AtomicU64::new(0),
             sequence: AtomicU64::new(1),
             messages: AtomicU32::new(0),
+            accepted: AtomicU64::new(0),
             message_max: config.message_max,
             keyring: RwLock::new(Arc::new(keyring)),
             dial: config.dial,
@@ -350,6 +353,7 @@ impl GossipSocket {
             return Err(Rejected::Clock);
         }
         intake.replay.admit(sender.boot, *sequence, now);
+        self.accepted.fetch_add(1, Ordering::Relaxed);
         // Only after the replay check, because a captured datagram can be sent again from any
         // address.
         intake.buckets.note_proven(source, now);

@@ -234,6 +234,11 @@ impl MembershipHandle {
         }
     }
 
+    /// A number that rises whenever the clock of another node agrees with this one's.
+    pub fn clock_confirmations(&self) -> u64 {
+        self.shared.gossip_socket.accepted.load(Ordering::Relaxed)
+    }
+
     /// Sets `MemberNetwork::is_full`.
     pub fn set_full(&self, is_full: bool) {
         if std::mem::replace(&mut self.shared.core.lock().me.record.is_full, is_full) != is_full {

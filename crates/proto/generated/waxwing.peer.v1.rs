@@ -2039,6 +2039,9 @@ pub struct LogPart {
     /// `keys` lacks those of the messages up to this number
     #[prost(uint64, tag = "14")]
     pub unlisted_upto: u64,
+    /// the messages up to `floor` are hidden, because a clock is in doubt
+    #[prost(bool, tag = "15")]
+    pub has_hidden: bool,
 }
 /// Requests the keys that a log has of a topic, also those of evicted messages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

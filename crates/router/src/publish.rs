@@ -446,7 +446,7 @@ impl Router {
         let number = request.as_ref().map_or(0, |request| request.number);
         let count = u32::try_from(messages.len()).unwrap_or(u32::MAX);
         let origin = self.origin.clone();
-        let time_ms = self.clock.unix_ms();
+        let time_ms = self.history.ms_at(now);
         let is_local = !matches!(reach, DeliveryScope::Node(_));
         let has_client_key = messages.once.is_some_and(|key| !key.is_of_outbox());
         self.registry.meters().of(topic.namespace()).count_published(&messages);

@@ -72,7 +72,7 @@ impl RouterHandle {
 
 impl Router {
     fn seen(&self, publish: &Publish, key: OnceKey) -> Option<SeenKey> {
-        let seen = self.registry.keys().get(publish.topic.namespace(), key, self.clock.unix_ms());
+        let seen = self.registry.keys().get(publish.topic.namespace(), key, self.history.now_ms());
         seen.filter(|seen| !seen.is_lost)
     }
 

@@ -80,6 +80,11 @@ pub trait Store: fmt::Debug + Send + Sync {
         self.write(Arc::new(changes)).await
     }
 
+    /// The time in milliseconds since 1970, if the store has a clock of its own.
+    async fn clock_ms(&self) -> Result<Option<u64>, String> {
+        Ok(None)
+    }
+
     /// Whether other nodes read and write the same rows.
     fn is_shared(&self) -> bool {
         false

@@ -65,6 +65,8 @@ pub(super) enum Fault {
     Idle,
     /// After a power cut, the clock of one node is a day off for a while.
     WrongClock,
+    /// The same happens to a running node, so the others refuse it.
+    ClockJump,
     /// A node's disk takes no further bytes for a while. Then the node is killed.
     FullDisk,
     ReadOnlyDisk,
@@ -152,7 +154,7 @@ impl HistoryPlan {
             }
             32..=35 => {
                 plan.nodes = *rng.pick(&[2, 3, 3]);
-                let slow = [WrongClock, FullDisk, ReadOnlyDisk, NoRules, Kill, PowerCut];
+                let slow = [WrongClock, ClockJump, FullDisk, ReadOnlyDisk, NoRules, Kill, PowerCut];
                 draw(&slow, 2..4, rng)
             }
             _ => draw(MIXED, 2..4, rng),
@@ -166,7 +168,9 @@ impl HistoryPlan {
                 Pause if rng.one_in(10) => Duration::from_secs(40),
                 Pause | Isolate | OneWay => rng.ms(300..10_000),
                 Kill | Drain | PauseAndKill => rng.ms(50..6_000),
-                LateNode | WrongClock | FullDisk | ReadOnlyDisk | NoRules => rng.ms(2_000..6_000),
+                LateNode | WrongClock | ClockJump | FullDisk | ReadOnlyDisk | NoRules => {
+                    rng.ms(2_000..6_000)
+                }
                 Idle => VALUE_AGE + OMITTED_AFTER,
                 RollingRestart | Cut | PowerCut | DrainAll => rng.ms(50..600),
             };

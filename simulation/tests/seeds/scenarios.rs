@@ -1098,16 +1098,16 @@ scenarios! {
         kill n0
         start n0
         recover 1
-        read n0 log:0 paid",
+        read n0 log:0 !evicted paid",
 
     messages_from_a_slow_clock_survive_its_correction: "
         nodes 1 with disks
         publish n0 log:0 created
         clock -25 n0
-        wait 3000
+        wait 13000
         publish n0 log:0 paid
         clock 0 n0
-        wait 3000
+        wait 13000
         kill n0
         start n0
         recover 1
@@ -1130,6 +1130,35 @@ scenarios! {
         start n0 n1 n2
         recover 3
         read n1 log:0 !unknown_start paid",
+
+    jump_of_a_clock_forgets_no_key: "
+        nodes 3 with disks
+        join ann n2 log:0
+        publish n0 log:0 paid key
+        clock 25 n1
+        wait 1500
+        send n1 log:0 paid key
+        wait 5000
+        clock 0 n1
+        recover 3
+        expect ann paid
+        delete n0 log:0 paid
+        read n1 log:0",
+
+    /// The others refuse `n0` until they have forgotten it.
+    forgotten_node_keeps_its_stored_messages: "
+        nodes 3 with disks
+        publish n0 log:0 created
+        publish n0 log:0 deleted
+        publish n0 log:0 paid
+        clock 1 n0
+        wait 700000
+        delete n1 log:0 deleted
+        clock 0 n0
+        recover 3
+        wait 15000
+        read n0 log:0 created paid
+        read n1 log:0 created paid",
 
     read_only_disk_confirms_nothing: "
         nodes 3 with disks

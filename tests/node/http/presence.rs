@@ -1,7 +1,8 @@
 //! Presence over HTTP: paths, queries and responses.
 
-use cluster_tests::in_process::TestNode;
+use cluster_tests::in_process::{Cluster, TestNode};
 use cluster_tests::sse::EventSource;
+use cluster_tests::wait::until;
 use serde_json::{Value, json};
 use waxwing_node::NodeHandle;
 
@@ -43,6 +44,27 @@ async fn path_names_topic_key_and_id() {
         assert_eq!(list(&node, &count).await, json!({ "keys": 1, "presences": 1 }));
         assert_eq!(send(&node, &format!("DELETE /v1/topics/{path}"), "", "").await.status, 200);
         assert_eq!(names(&list(&node, &of_topic).await), [""; 0], "{path}");
+    }
+}
+
+#[tokio::test]
+async fn full_peer_lets_no_presence_grow() {
+    let cluster = Cluster::start(&["a", "b"]).await;
+    let (a, b) = (cluster.node("a"), cluster.node("b"));
+    let put = async |key: &str, meta: &str| {
+        let answer = send(&a, &format!("PUT /v1/topics/room/presence/{key}/1"), "", meta).await;
+        json_of(&answer)["error"]["code"].clone()
+    };
+    assert_eq!(put("ann", "[1,2]").await, Value::Null);
+    for (is_full, refusal) in [(true, json!("memory_short")), (false, Value::Null)] {
+        b.membership().set_full(is_full);
+        let knows = async || a.membership().members().has_full_peer() == is_full;
+        until("a knows the memory of b", knows).await;
+        assert_eq!(put("ann", "[1]").await, Value::Null);
+        assert_eq!(
+            [put("ann", "[1,2,3]").await, put("bob", "[]").await],
+            [(); 2].map(|()| refusal.clone())
+        );
     }
 }
 

@@ -71,10 +71,12 @@ impl Broker {
         let since = match since {
             "" => Since::Last(u32::MAX),
             "latest" => Since::Latest,
-            since => Since::parse(since, self.shared.clock.unix_ms()).ok_or_else(|| {
-                let what = "since must be a position, a time, an age or a number of messages";
-                BrokerError::Invalid(what.to_owned())
-            })?,
+            since => {
+                Since::parse(since, self.shared.router.history().now_ms()).ok_or_else(|| {
+                    let what = "since must be a position, a time, an age or a number of messages";
+                    BrokerError::Invalid(what.to_owned())
+                })?
+            }
         };
         let most = if limit == 0 { PAGE } else { limit.min(PAGE_MAX) };
         // A node that has just started does not know all logs.

@@ -121,7 +121,7 @@ impl Attachment {
     /// Sets `since` for a topic: a position, a time, an age, or a number of messages. The next
     /// subscribe with these names then sends the messages since then.
     pub fn set_since(&self, names: &mut ParsedNames, topic: &Topic, since: &str) {
-        let since = Since::parse(since, self.shared.clock.unix_ms());
+        let since = Since::parse(since, self.shared.router.history().now_ms());
         names.since.insert(topic.clone(), since.ok_or(Loss::InvalidPosition));
     }
 

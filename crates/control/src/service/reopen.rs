@@ -2,6 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
+use waxwing_runtime::files;
+
 use super::super::raft::store::Store;
 use super::{ControlInner, open_store, opened, random_u64};
 
@@ -44,7 +46,11 @@ impl ControlInner {
             // redb never writes again to a database that has failed. The file can be open only
             // once, so the old handle is dropped first.
             *store = None;
-            *store = Some(self.write_store(|| open_store(&self.config))?);
+            *store = Some(self.write_store(|| {
+                // The store has probably failed on a full disk.
+                self.config.data_dir.as_deref().map(files::release_reserve);
+                open_store(&self.config)
+            })?);
             let store = opened(&mut store)?;
             self.current.write().set(store.identity().raft_id, None);
             self.resume(store).await?;

@@ -183,6 +183,7 @@ pub(super) fn to_part(part: &LogPart) -> pb::LogPart {
         highest: part.items.highest.0,
         keys: part.items.keys.iter().map(to_key).collect(),
         unlisted_upto: part.items.unlisted_upto,
+        has_hidden: part.items.has_hidden,
         node: batches.first().map(|batch| batch.origin().to_string()).unwrap_or_default(),
     }
 }
@@ -209,6 +210,7 @@ pub(super) fn parse_part(part: pb::LogPart, hasher: &TopicHasher) -> Result<LogP
             highest: Stamp(part.highest),
             keys: part.keys.iter().filter_map(|key| parse_key(key, start)).collect(),
             unlisted_upto: part.unlisted_upto,
+            has_hidden: part.has_hidden,
         },
         is_newer: part.is_newer,
         is_old: part.is_old,

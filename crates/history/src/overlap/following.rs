@@ -18,7 +18,6 @@ use waxwing_store::{Section, SharedStore};
 
 use crate::HistoryService;
 use crate::storing::codec;
-use crate::storing::codec::Moment;
 
 /// How long a publish waits for the messages of other instances.
 const FOLLOW_WAIT: Duration = Duration::from_millis(250);
@@ -69,7 +68,7 @@ impl HistoryService {
         if state.lock().relays.contains_key(&start) {
             state.lock().coverage = Some(header.coverage.clone());
         }
-        let at = Moment::of(self.clock);
+        let at = self.moment();
         let Some(items) = self.read_items(database, start, &header, after, at).await? else {
             state.lock().coverage = None;
             return Ok(());

@@ -86,8 +86,7 @@ impl HistoryService {
             tokio::time::sleep(super::POLL_INTERVAL).await;
         }
         // A newer instance may have begun to write before this node has noticed it.
-        let newest =
-            Start::new(self.clock.unix_ms().saturating_sub(ROW_TIME.as_millis() as u64), 0);
+        let newest = Start::new(self.now_ms().saturating_sub(ROW_TIME.as_millis() as u64), 0);
         let cleared = vec![Section::Relay.all().start..key(Section::Relay, newest, 0)];
         if !overlap.is_on() {
             // If this fails, the next overlap removes them.

@@ -71,8 +71,8 @@ pub(crate) struct StoreNotes {
 /// Both clocks at one moment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Moment {
-    pub(super) now: Time,
-    pub(super) unix_ms: u64,
+    pub(crate) now: Time,
+    pub(crate) unix_ms: u64,
 }
 
 impl Moment {
@@ -80,7 +80,7 @@ impl Moment {
         Self { now: clock.now(), unix_ms: clock.unix_ms() }
     }
 
-    pub(super) fn unix_ms_of(self, time: Time) -> u64 {
+    pub(crate) fn unix_ms_of(self, time: Time) -> u64 {
         self.unix_ms.saturating_sub(millis(self.now.since(time)))
     }
 

@@ -1,5 +1,6 @@
 //! Keeps stored messages through a start with a wrong clock, or without rules. A row on the disk
-//! says when the node last ran, and whether it had a file with rules.
+//! says when the node last ran, and whether it had a file with rules. A database has its own clock
+//! instead, and the downtime is the time by which the node's clock is ahead of that.
 //!
 //! Invariant: a wrong clock evicts no message for an hour, and missing rules evict none that is
 //! younger than a day. Limits of size still apply.
@@ -18,11 +19,10 @@ use super::Storing;
 use super::codec::Moment;
 use crate::HistoryService;
 use crate::codec::millis;
+use crate::wall_clock::DOUBT_TIME;
 
 /// How often a node writes the row. A restart must not look like a jump of the clock.
 pub(super) const ROW_INTERVAL: Duration = Duration::from_secs(CLOCK_JUMP.as_secs() / 2);
-/// A node trusts its clock after this time.
-const DOUBT_TIME: Duration = Duration::from_hours(1);
 
 /// How this start differs from the last one.
 #[derive(Debug, Default)]
@@ -79,10 +79,14 @@ impl Storing {
 
 impl HistoryService {
     pub(super) async fn read_last_run(&self, store: &SharedStore) -> Result<(), String> {
+        if let Some(store_ms) = store.clock_ms().await? {
+            self.storing.last_run.lock().doubt = ClockDoubt::of(store_ms, self.moment());
+            return Ok(());
+        }
         let rows = store.read(Section::LastRun.all()).await?;
         if let Some((last_ms, flags)) = rows.first().and_then(|(_, it)| it.split_first_chunk()) {
             let mut last_run = self.storing.last_run.lock();
-            last_run.doubt = ClockDoubt::of(u64::from_be_bytes(*last_ms), Moment::of(self.clock));
+            last_run.doubt = ClockDoubt::of(u64::from_be_bytes(*last_ms), self.moment());
             last_run.may_lack_file = flags.first() == Some(&1);
         }
         Ok(())
@@ -99,17 +103,17 @@ impl HistoryService {
     /// The time in milliseconds since 1970, without a downtime that is in doubt.
     pub(super) fn trusted_ms(&self) -> u64 {
         let Downtime { length, is_in_doubt, .. } = self.downtime();
-        self.clock.unix_ms().saturating_sub(if is_in_doubt { millis(length) } else { 0 })
+        self.now_ms().saturating_sub(if is_in_doubt { millis(length) } else { 0 })
     }
 
     pub(super) fn downtime(&self) -> Downtime {
-        self.storing.last_run.lock().downtime(Moment::of(self.clock))
+        self.storing.last_run.lock().downtime(self.moment())
     }
 
     /// Lets the logs follow the wall clock, which may have jumped.
     pub(crate) fn follow_clock(&self) {
-        let (history, epoch_ms) =
-            (self.registry.history(), Moment::of(self.clock).unix_ms_of(Time::ZERO));
+        self.follow_host_clock();
+        let (history, epoch_ms) = (self.registry.history(), self.moment().unix_ms_of(Time::ZERO));
         let downtime = self.downtime();
         let former = self.storing.last_run.lock().epoch_ms.replace(epoch_ms);
         history.each_log(|log| log.follow_clock(epoch_ms, downtime));

@@ -145,7 +145,7 @@ impl HistoryService {
         let mut all = storing.notes.lock().all.clone();
         all.roster.starts.clear();
         if !has_none && !storing.is_shared() {
-            all.disk_nodes.insert(self.name.clone(), self.clock.unix_ms() / DAY_MS);
+            all.disk_nodes.insert(self.name.clone(), self.now_ms() / DAY_MS);
         }
         let (is_read, is_restored) =
             (has_none || stage.has_read_notes, has_none || stage.is_restored);
@@ -196,6 +196,9 @@ impl HistoryService {
             // Without stored topics, nodes note different deletions.
             let is_stored = storing.is_used() || history.copies.lock().has_restored();
             let had_messages = is_stored && history.copies.lock().clear_ended();
+            if storing.is_on_disk() && self.membership.times_forgotten() > 0 {
+                history.own.lock().clear();
+            }
             if had_messages || !storing.headers.lock().is_empty() {
                 log::warn!(
                     "dropped the stored history of this node: it has missed too many deletions"

@@ -141,7 +141,7 @@ impl HistoryService {
             let is_own =
                 node == self.node && self.registry.history().copies.lock().log(start).is_some();
             if !is_own && !peers.logs.iter().any(counts) {
-                let at = Moment::of(self.clock);
+                let at = self.moment();
                 let ended_at = ended_ms.map_or(at.now, |ms| at.time_of(ms));
                 self.set_missing(start, &node, generation, ended_at);
             }
@@ -185,7 +185,7 @@ impl HistoryService {
             if let Some((_, dropped)) = all.extract_if(.., is_dropped).last() {
                 changes.rows.push((key, Some(codec::once_keys(dropped.start, &all))));
             }
-            let (mut keys, now_ms) = (self.registry.keys(), self.clock.unix_ms());
+            let (mut keys, now_ms) = (self.registry.keys(), self.now_ms());
             for (namespace, used) in all {
                 keys.learn(&namespace, used, now_ms);
                 keys.set_durability(
@@ -247,7 +247,7 @@ impl HistoryService {
         }
         let node = if store.is_shared() { OTHER_INSTANCE.into() } else { header.node.clone() };
         let after = held.map_or(0, |(_, log)| log.upto);
-        let (downtime, at) = (self.downtime(), Moment::of(self.clock));
+        let (downtime, at) = (self.downtime(), self.moment());
         let at = Moment { now: at.now + downtime.length, ..at };
         let Some(mut items) = self.read_items(store, start, header, after, at).await? else {
             return Ok(());
@@ -276,7 +276,7 @@ impl HistoryService {
         // The header of a running start's copy has the time of the last write.
         let listed = storing.notes.lock().roster().get(start).map(|it| it.ended_ms);
         let ended_ms = listed.filter(|_| header.is_incomplete).unwrap_or(header.ended_ms);
-        let at = Moment::of(self.clock);
+        let at = self.moment();
         let ended_at = ended_ms.map_or(at.now, |ms| at.time_of(ms));
         let heard = heard.max(self.listed_generation(start));
         let generation = match held {

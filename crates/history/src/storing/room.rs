@@ -13,7 +13,7 @@ use tokio::task::yield_now;
 use waxwing_pubsub::history::{Log, Start};
 use waxwing_store::{Changes, Key, Section, SharedStore};
 
-use super::codec::{self, Header, Moment};
+use super::codec::{self, Header};
 use crate::HistoryService;
 
 type Rows = BTreeMap<Key, Option<Vec<u8>>>;
@@ -93,7 +93,7 @@ impl HistoryService {
 
     /// `None` if this node has dropped the log.
     async fn changed_rows(&self, start: Start) -> Option<Rows> {
-        let (mut rows, mut after, at) = (Rows::new(), 0, Moment::of(self.clock));
+        let (mut rows, mut after, at) = (Rows::new(), 0, self.moment());
         loop {
             let slice = self.in_store(start, |log| log.changed_rows(after))?;
             let Some((last, _)) = slice.last() else { return Some(rows) };

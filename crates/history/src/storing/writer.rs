@@ -24,7 +24,7 @@ use waxwing_pubsub::once::WINDOW_MS;
 use waxwing_runtime::log;
 use waxwing_store::{Changes, Key, Section, SharedStore};
 
-use super::codec::{self, Header, Moment};
+use super::codec::{self, Header};
 use super::last_run::ROW_INTERVAL;
 use super::roster::ListedStart;
 use super::{ERROR_PAUSE, WRITE_WAIT, Written};
@@ -74,7 +74,7 @@ impl HistoryService {
         let storing = &self.storing;
         storing.until(|stage| stage.knows_rules).await;
         self.spare_without_rules();
-        let keys_ms = self.registry.has_keys().then(|| self.clock.unix_ms());
+        let keys_ms = self.registry.has_keys().then(|| self.now_ms());
         let mut writer = Writer {
             service: self,
             store,
@@ -185,7 +185,7 @@ impl Writer<'_> {
         let (has_deleted, notes) = {
             let mut notes = service.storing.notes.lock();
             if !self.store.is_shared() {
-                notes.roster().update(self.listed_starts(), service.clock.unix_ms());
+                notes.roster().update(self.listed_starts(), service.now_ms());
             }
             (notes.has_new_deletions(), notes.take_changes(&service.hasher, now_ms))
         };
@@ -227,7 +227,7 @@ impl Writer<'_> {
     }
 
     fn listed_starts(&self) -> Vec<ListedStart> {
-        let (history, at) = (self.service.registry.history(), Moment::of(self.service.clock));
+        let (history, at) = (self.service.registry.history(), self.service.moment());
         let copies = history.copies.lock();
         let others = copies
             .heard()
@@ -260,7 +260,7 @@ impl Writer<'_> {
             };
             let Some(changes) = self.changes_of_copy(copy.start).await else { continue };
             has_all &= changes.is_complete;
-            let at = Moment::of(service.clock);
+            let at = service.moment();
             let (node, ended_at) = {
                 let copies = copies.lock();
                 (copies.name_of(copy.start).unwrap_or(copy.node), copies.ended_at(copy.start))
@@ -328,7 +328,7 @@ impl Writer<'_> {
     async fn add_log(&mut self, start: Start, header: Header, changes: LogChanges) {
         let LogChanges { is_new, mut rows, is_complete, keys, upto, .. } = changes;
         self.has_made_room = false;
-        let at = Moment::of(self.service.clock);
+        let at = self.service.moment();
         let headers = &self.service.storing.headers;
         let former = headers.lock().get(&start).cloned().flatten().filter(|_| !is_new);
         let has_same_end = |it: &&Header| {

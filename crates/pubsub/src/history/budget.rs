@@ -9,6 +9,8 @@
 //! 4. latest values that their live node has too, beginning with the newest copy;
 //! 5. other latest values.
 //!
+//! From step 3 on, only the namespace that takes the most memory loses.
+//!
 //! The count and size of a rule apply to all starts of a node together.
 
 mod sums;
@@ -16,7 +18,7 @@ mod sums;
 mod tests;
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use waxwing_base::slices::SLICE;
@@ -76,7 +78,8 @@ impl Budget<'_> {
             if namespace.is_none() && !is_full {
                 return has_crowded;
             }
-            let Some((rank, index, topic)) = victim(&logs, namespace) else { return false };
+            let loser = namespace.or_else(|| heaviest(&logs));
+            let Some((rank, index, topic)) = victim(&logs, loser) else { return false };
             let frees_room = |start: &&Start| {
                 let mut of_start = logs.iter().filter(|it| it.log.start() == **start);
                 namespace.is_none_or(|name| of_start.any(|it| it.log.bytes_of(name) > 0))
@@ -172,6 +175,14 @@ fn forget_trace(logs: &mut [HeldLog<'_>], limits: LogLimits) -> bool {
     let traces: u64 = logs.iter().map(|it| it.log.traces()).sum();
     let most = logs.iter_mut().max_by_key(|it| it.log.traces());
     traces * TRACE_MEMORY > limits.for_traces() && most.is_some_and(|it| it.log.forget_trace())
+}
+
+/// The namespace that takes the most memory in all logs. `None` if superseded values can go.
+fn heaviest<'a>(logs: &'a [HeldLog<'_>]) -> Option<&'a Namespace> {
+    let weight = |name: &&Namespace| logs.iter().map(|it| it.log.weight_of(name)).sum::<u64>();
+    let candidates = BTreeSet::from_iter(logs.iter().filter_map(|it| it.log.heaviest()));
+    let heaviest = candidates.into_iter().max_by_key(weight);
+    heaviest.filter(|_| !logs.iter().any(|it| it.log.has_superseded()))
 }
 
 /// The next topic to lose a batch, and the index of the log that has the batch.

@@ -576,6 +576,8 @@ pub struct TopicItems {
     /// Messages up to this number may be missing. 0 if the client requests messages since a
     /// time, and all missing messages are older.
     pub floor: u64,
+    /// The messages up to `floor` are only hidden, and may be young.
+    pub has_hidden: bool,
     /// Further messages follow the last batch.
     pub more: bool,
     /// With `more`, the stamp of the next batch.

@@ -209,6 +209,12 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     let logs = || found.iter().filter_map(|(_, evidence)| evidence.log());
     let oldest_ms = LazyCell::new(|| oldest_wanted_ms(logs(), &wanted.since));
     losses.extend(found.iter().filter_map(|(start, it)| reader.missing(*start, it, || *oldest_ms)));
+    if let Since::Last(most) | Since::Replay { most, .. } = wanted.since {
+        let found: u64 =
+            logs().flat_map(|it| &it.items.batches).map(|it| u64::from(it.count())).sum();
+        let is_short = found < u64::from(most) && !logs().any(|it| it.items.more);
+        losses.extend((is_short && logs().any(|it| it.items.has_hidden)).then_some(Loss::Evicted));
+    }
     let has_keys = || logs().flat_map(|log| &log.items.batches).any(|it| it.once().is_some());
     if found.iter().any(|(start, it)| reader.lacks_keys(*start, it)) && has_keys() {
         losses.push(Loss::NoAnswer);

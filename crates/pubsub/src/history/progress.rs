@@ -232,8 +232,15 @@ impl Progress {
             let ago = self.now.since(ended);
             ago > OMITTED_AFTER && ago > *age + OMITTED_AFTER
         };
-        let mut position = Position::default();
-        for start in self.starts.iter().filter(|start| !start.is_omitted) {
+        let (mut position, mut unstored) = (Position::default(), Vec::new());
+        for start in self.starts.iter().rev().filter(|start| !start.is_omitted) {
+            if start.used.as_ref().is_some_and(|used| !used.coverage.has(topic)) {
+                // The last such start of a node causes the report for all of them.
+                if unstored.contains(&&start.node) {
+                    continue;
+                }
+                unstored.push(&start.node);
+            }
             let is_hidden = start.hidden.is_some() && !start.recent.contains_key(topic)
                 || start.has_not_used(topic);
             if !start.ended.is_some_and(is_old) && start.coverage.has(topic) && !is_hidden {

@@ -45,6 +45,19 @@ impl Log {
         self.sizes.bytes_of(namespace)
     }
 
+    /// The namespace that takes the most memory.
+    pub(in crate::history) fn heaviest(&self) -> Option<&Namespace> {
+        self.sizes.heaviest()
+    }
+
+    pub(in crate::history) fn weight_of(&self, namespace: &Namespace) -> u64 {
+        self.sizes.weight_of(namespace)
+    }
+
+    pub(in crate::history) fn has_superseded(&self) -> bool {
+        self.sizes.has_superseded()
+    }
+
     /// The topic that loses messages first, in one namespace or in all, with its bytes.
     pub(in crate::history) fn largest(
         &self,

@@ -92,6 +92,7 @@ impl Log {
         let (highest, is_value_lost) = self.value_of(topic);
         TopicItems {
             floor: if is_older { 0 } else { number },
+            has_hidden: hidden.is_some(),
             highest,
             is_value_lost,
             ..TopicItems::default()

@@ -3,6 +3,9 @@
 //! Topics are sorted by size classes, four for each power of two. A topic moves when it has grown
 //! or shrunk by about a quarter, so most appends move none. The first topic of the highest class
 //! loses messages first. No other topic of its `Rank` is more than one and a half times as large.
+//!
+//! Namespaces are sorted in the same way, by their *weight*, which estimates their memory. In a full
+//! log, the heaviest one loses, so a flood of small topics takes nothing from a lighter namespace.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound::Excluded;
@@ -10,8 +13,8 @@ use std::ops::Bound::Excluded;
 use foldhash::fast::RandomState;
 use waxwing_base::types::{Namespace, Topic};
 
-use super::LogLimits;
 use super::topic::TopicLog;
+use super::{BATCH_MEMORY, LogLimits, TOPIC_MEMORY};
 
 /// Topics of a higher rank lose messages first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +62,8 @@ pub(super) struct Sizes {
     limits: LogLimits,
     all: Group,
     namespaces: HashMap<Namespace, Group, RandomState>,
+    /// By the class of their weight.
+    by_weight: BTreeSet<(u16, Namespace)>,
     /// Namespaces that may exceed their limit.
     crowded: BTreeSet<Namespace>,
     /// See `Log::take_resized`.
@@ -72,12 +77,15 @@ struct Group {
     topics: BTreeMap<(u16, u64), Topic>,
     /// Whether `Sizes::resized` has the namespace.
     is_resized: bool,
+    /// Where `Sizes::by_weight` has the namespace. 0 if it has not.
+    class: u16,
 }
 
 impl Sizes {
     pub(super) fn new(limits: LogLimits) -> Self {
         let (all, namespaces) = (Group::default(), HashMap::default());
-        Self { limits, all, namespaces, crowded: BTreeSet::new(), resized: BTreeSet::new() }
+        let (by_weight, crowded, resized) = Default::default();
+        Self { limits, all, namespaces, by_weight, crowded, resized }
     }
 
     pub(super) fn limits(&self) -> LogLimits {
@@ -106,7 +114,7 @@ impl Sizes {
         let class = class_of(log.rank(), log.size.bytes);
         let (listed, size) = (&mut log.listed, log.size);
         let before = std::mem::replace(&mut listed.size, size);
-        let stays = class == listed.class || (class > 0 && class == listed.class.saturating_sub(1));
+        let stays = stays_in(listed.class, class);
         if stays && size == before {
             return;
         }
@@ -124,6 +132,12 @@ impl Sizes {
                     group.topics.insert((class, listed.id), topic.clone());
                 }
             }
+        }
+        let class = class_of(Rank::Value, group.weight());
+        if !stays_in(group.class, class) {
+            let from = std::mem::replace(&mut group.class, class);
+            self.by_weight.remove(&(from, topic.namespace().clone()));
+            self.by_weight.extend((class > 0).then(|| (class, topic.namespace().clone())));
         }
         if !std::mem::replace(&mut group.is_resized, true) {
             self.resized.insert(topic.namespace().clone());
@@ -149,7 +163,22 @@ impl Sizes {
             }
             self.crowded.pop_first();
         }
-        if is_full { self.all.largest().cloned() } else { None }
+        let namespace = self.heaviest().filter(|_| !self.has_superseded());
+        if is_full { self.largest(namespace).cloned() } else { None }
+    }
+
+    pub(super) fn heaviest(&self) -> Option<&Namespace> {
+        self.by_weight.last().map(|(_, namespace)| namespace)
+    }
+
+    pub(super) fn weight_of(&self, namespace: &Namespace) -> u64 {
+        self.namespaces.get(namespace).map_or(0, Group::weight)
+    }
+
+    /// Superseded values go first, in whichever namespace they are.
+    pub(super) fn has_superseded(&self) -> bool {
+        let last = self.all.topics.last_key_value();
+        last.is_some_and(|((class, _), _)| *class >= class_of(Rank::Superseded, 1))
     }
 
     /// The namespaces that have messages, with their bytes.
@@ -192,10 +221,21 @@ impl Sizes {
 }
 
 impl Group {
+    fn weight(&self) -> u64 {
+        self.size.bytes
+            + self.size.messages * BATCH_MEMORY
+            + self.topics.len() as u64 * TOPIC_MEMORY
+    }
+
     fn largest(&self) -> Option<&Topic> {
         let ((class, _), _) = self.topics.last_key_value()?;
         self.topics.range((*class, 0)..).next().map(|(_, topic)| topic)
     }
+}
+
+/// An entry moves down only by two classes, so that it rests at a border.
+fn stays_in(listed: u16, class: u16) -> bool {
+    class == listed || (class > 0 && class == listed.saturating_sub(1))
 }
 
 /// 0 for a topic without messages.

@@ -427,3 +427,20 @@ fn most_expired_topics_leave_after_a_few_ages() {
         assert_eq!(log.traces(), traces);
     }
 }
+
+#[test]
+fn flood_of_small_topics_spares_a_lighter_namespace() {
+    let (origin, room) = (origin(1), topic("shop", "room"));
+    for keep in [Keep::DEFAULT, LATEST] {
+        let mut log = Log::new(origin.start());
+        log.set_limits(LogLimits { memory: 1 << 20, ..LogLimits::NONE });
+        for number in 1..=5_000 {
+            let flood = topic("flood", &number.to_string());
+            let (topic, bytes, keep) =
+                if number <= 20 { (&room, 10_000, Keep::DEFAULT) } else { (&flood, 1, keep) };
+            log.append(&batch(&origin, topic, (number, 1), 0, bytes), None, keep, Time::ZERO);
+        }
+        assert!(log.usage().memory <= 1 << 20);
+        assert_eq!(log.read(&room, &Since::Last(100), usize::MAX).batches.len(), 20);
+    }
+}
