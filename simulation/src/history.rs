@@ -299,6 +299,10 @@ impl Simulation {
                 self.kill_for(&[], short / 4, &all)?;
                 self.cluster.run_for(lasts)?;
                 self.cluster.set_clock_error(node, 0);
+                self.end_trouble()?;
+                let (kind, time) = (TroubleKind::WrongClock, begun..=self.clients.now());
+                self.troubles.push(Trouble { kind, nodes: vec![node], time });
+                return Ok(());
             }
             Fault::ClockJump => {
                 self.cluster.set_clock_error(node, *self.rng.pick(&[25, -25]));

@@ -44,9 +44,10 @@ Usage: cargo xtask soak MINUTES SEED                five nodes, a mixed load and
 
 The exit code is 1 if a guarantee is broken, and 2 if the run is inconclusive.
 
-The first form reports the memory, tasks and open files of one node, and exits with 1 if they keep
-growing. That check needs 15 minutes or more. The run writes target/soak/SEED.json, and keeps the
-histories that break a guarantee in target/soak/histories. Its one-way cuts need root.
+The first form also gives three further nodes ever new topics, users and tenants. It exits with 1 if
+the memory, tasks, open files or stored files of a node keep growing. That check needs 15 minutes or
+more. The run writes target/soak/SEED.json, and keeps the histories that break a guarantee in
+target/soak/histories. Its one-way cuts need root.
 
 `restart` needs `npm ci` in scripts/checks, and `crowd` needs 11,000 open files.
 

@@ -78,7 +78,9 @@ impl Report {
         self.convergence_ms.push(millis(took));
     }
 
+    #[expect(clippy::print_stderr, reason = "a run lasts too long to wait for its report")]
     pub(crate) fn violation(&mut self, round: u32, what: &str) {
+        eprintln!("violation in round {round}: {what}");
         self.violations.push(format!("round {round}: {what}"));
     }
 

@@ -43,6 +43,8 @@ pub(super) enum TroubleKind {
     LostDisk,
     /// The nodes run without their rules.
     NoRules,
+    /// A node has started with a wrong clock.
+    WrongClock,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -416,8 +418,14 @@ impl Judge<'_> {
         let Read { kind, time, messages, loss, .. } = read;
         // "A deleted one is gone by then."
         let has_met = !self.has(TroubleKind::Several, time.clone());
-        let is_deleted =
-            |it: &&usize| self.model.messages[**it].deleted.is_some_and(|at| at < *time.start());
+        let is_deleted = |it: &&usize| {
+            let Message { begun, attempts, confirmed, deleted, .. } = &self.model.messages[**it];
+            // "A node that starts with a clock that is five minutes off takes a repeat for a new
+            // message."
+            let published = *begun..=confirmed.as_ref().map_or(u64::MAX, |(at, _)| *at);
+            let may_be_two = attempts.len() > 1 && self.has(TroubleKind::WrongClock, published);
+            deleted.is_some_and(|at| at < *time.start()) && !may_be_two
+        };
         if let Some(number) = messages.iter().find(is_deleted).filter(|_| has_met) {
             return Err(Finding::Blocking(format!("deleted message {}", self.describe(*number))));
         }

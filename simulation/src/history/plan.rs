@@ -192,6 +192,10 @@ impl HistoryPlan {
                     plan.has_disks = true;
                     rest
                 }
+                ["with", "pages", rest @ ..] => {
+                    plan.has_small_mailboxes = true;
+                    rest
+                }
                 ["with", disks, "disks", rest @ ..] => {
                     (plan.has_disks, plan.diskless) =
                         (true, nodes.checked_sub(disks.parse().ok()?)?);

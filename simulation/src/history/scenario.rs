@@ -4,7 +4,7 @@
 //! It can also have `with 2 disks`, `in 2 zones` and `expecting 5`. Nodes are `n0`, `n1` and so on,
 //! and each one's keeper is the next. The rule of `log:0` keeps all messages, `unstored:0` is never
 //! stored, and `price:0` has `latest`. With `for values`, only the prices have rules, so the nodes
-//! forget a start after 17 minutes.
+//! forget a start after 17 minutes. With `with pages`, a replay has one message in each page.
 //!
 //! | Step | Meaning |
 //! | --- | --- |
@@ -63,6 +63,8 @@ use crate::host::DrainState;
 const QUIET: Duration = Duration::from_secs(5);
 /// Long enough for the packets of a step to arrive.
 const STEP_TIME: Duration = Duration::from_millis(20);
+/// Two such messages exceed the page of a small mailbox.
+const PAGE_BYTES: usize = 3_000;
 const PURGED_AT_ONCE: usize = 100;
 const NOT_CONFIRMED: &str = "not confirmed";
 
@@ -104,7 +106,7 @@ pub(crate) fn run(steps: &str) -> turmoil::Result<Vec<String>> {
 }
 
 fn texts(batch: &Batch) -> impl Iterator<Item = String> {
-    batch.messages.iter().map(|it| String::from_utf8_lossy(&it.payload).into_owned())
+    batch.messages.iter().map(|it| String::from_utf8_lossy(&it.payload).trim_end().to_owned())
 }
 
 fn compare(events: &[String], expected: &[&str]) -> turmoil::Result {
@@ -223,8 +225,16 @@ impl Scenario {
         Ok(answer.take().flatten().ok_or("no answer")?)
     }
 
-    fn publish(&mut self, node: usize, request: PublishRequest, waits: bool) -> turmoil::Result {
+    fn publish(
+        &mut self,
+        node: usize,
+        mut request: PublishRequest,
+        waits: bool,
+    ) -> turmoil::Result {
         let (clients, text) = (self.simulation.clients.clone(), request.text.clone());
+        if clients.plan.has_small_mailboxes {
+            request.text = format!("{text:PAGE_BYTES$}");
+        }
         let publish = async move {
             clients.call(node, ANSWERED_WITHIN, async |it| it.publish(request).await).await
         };

@@ -1131,6 +1131,47 @@ scenarios! {
         recover 3
         read n1 log:0 !unknown_start paid",
 
+    /// The clocks make the second start of `n0` look old, so positions omit it.
+    replay_gets_behind_an_old_start: "
+        nodes 2 with disks with pages
+        join ann n1 log:0
+        leave ann
+        drain n0
+        start n0
+        recover 2
+        publish n0 log:0 one
+        publish n0 log:0 two
+        drain n0
+        start n0
+        recover 2
+        publish n1 log:0 three
+        publish n1 log:0 four
+        wait 3000
+        kill n0 n1
+        clock 25 n0 n1
+        start n0 n1
+        recover 2
+        clock 0 n0 n1
+        wait 5000
+        join ann n1 log:0
+        expect ann one two three four",
+
+    value_from_a_slow_clock_replaces_an_earlier_one: "
+        nodes 3 with disks
+        kill n2
+        publish n0 price:0 old
+        kill n0 n1
+        clock -25 n2
+        start n0 n1 n2
+        wait 8000
+        send n2 price:0 new
+        wait 1000
+        clock 0 n2
+        recover 3
+        wait 3000
+        join ann n1 price:0
+        expect ann new",
+
     jump_of_a_clock_forgets_no_key: "
         nodes 3 with disks
         join ann n2 log:0

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use waxwing_base::history_rules::{Keep, StoredTopics};
 use waxwing_base::types::Time;
-use waxwing_pubsub::history::Log;
 use waxwing_pubsub::history::log::{CLOCK_JUMP, Downtime};
+use waxwing_pubsub::history::{Log, Stamp};
 use waxwing_runtime::log;
 use waxwing_store::{Key, Section, SharedStore};
 
@@ -85,8 +85,13 @@ impl HistoryService {
         }
         let rows = store.read(Section::LastRun.all()).await?;
         if let Some((last_ms, flags)) = rows.first().and_then(|(_, it)| it.split_first_chunk()) {
+            let (last_ms, at) = (u64::from_be_bytes(*last_ms), self.moment());
+            if last_ms > at.unix_ms + millis(CLOCK_JUMP) {
+                // With a clock that is behind, new values would not replace those of other nodes.
+                self.registry.history().stamps.observe(Stamp::at(last_ms + millis(ROW_INTERVAL)));
+            }
             let mut last_run = self.storing.last_run.lock();
-            last_run.doubt = ClockDoubt::of(u64::from_be_bytes(*last_ms), self.moment());
+            last_run.doubt = ClockDoubt::of(last_ms, at);
             last_run.may_lack_file = flags.first() == Some(&1);
         }
         Ok(())

@@ -234,6 +234,9 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     }
     position.receipts = repeats::find(&mut sources, &keys, wanted);
     let (batches, more) = select(&mut sources, wanted, &mut position);
+    for source in sources.iter().filter(|it| it.is_omitted && !more) {
+        position.remove(source.start);
+    }
     debug_assert!(follow(wanted.position(), &batches), "a read repeats or reorders messages");
     MissedMessages {
         batches,
@@ -405,6 +408,8 @@ struct Source {
     next: Option<Stamp>,
     /// The client's position does not need the start once everything is read.
     is_omitted: bool,
+    /// Until then it does, or a later page would begin the start's messages again.
+    has_messages: bool,
     /// The last numbers of the batches that the client must not receive.
     repeats: HashSet<u64>,
 }
@@ -419,6 +424,7 @@ impl Source {
         let LogPart { start, items, is_newer, is_old, .. } = log;
         let has = wanted.position().map(|position| position.get(start));
         let is_omitted = is_old && wanted.upto.as_ref().is_none_or(|it| it.get(start).is_none());
+        let has_messages = has.flatten().is_some() || !items.batches.is_empty();
         let before_first = items.batches.first().map(|batch| batch.head().first.saturating_sub(1));
         let has = match has {
             Some(has) => has.unwrap_or_default(),
@@ -443,8 +449,17 @@ impl Source {
         };
         let batches = items.batches.into_iter().filter_map(needed).collect();
         let next = items.next.non_zero();
-        let source =
-            Self { start, has, upto, batches, is_cut, next, is_omitted, ..Self::default() };
+        let source = Self {
+            start,
+            has,
+            upto,
+            batches,
+            is_cut,
+            next,
+            is_omitted,
+            has_messages,
+            ..Self::default()
+        };
         (source, (!is_whole).then_some(loss))
     }
 
@@ -466,7 +481,7 @@ impl Source {
     fn note(&self, position: &mut Position) {
         if !self.is_read() {
             position.set(self.start, self.has);
-        } else if self.is_omitted {
+        } else if self.is_omitted && !self.has_messages {
             position.remove(self.start);
         } else {
             position.set(self.start, self.upto);

@@ -305,6 +305,25 @@ fn client_from_before_a_start_needs_its_messages() {
     assert_eq!(returns(1, &ended), (vec![20, 30], Some(Loss::UnknownStart)));
 }
 
+/// A wrong clock has made the start look old, although it has young messages.
+#[test]
+fn pages_get_behind_an_old_start() {
+    let (live, mut ended) = (model(1, [40, 50, 60]), model(2, [10, 20, 30]));
+    ended.case.holder = Holder::Copy(255);
+    let (mut has, mut times) = (position([(live.start, 0)]), Vec::new());
+    for _ in 0..2 {
+        let (since, mut answers) = (Since::Position(has), Answers::default());
+        [&live, &ended].iter().for_each(|it| it.answer(&since, usize::MAX, &mut answers));
+        answers.parts.iter_mut().for_each(|part| part.is_old = part.start == ended.start);
+        heard(&mut answers, ended.start).ended = position([(live.start, 2)]);
+        let upto = Some(position([(live.start, 3)]));
+        let missed = merge(answers, &ReadRange { since, upto, most: 3 });
+        times.extend(missed.batches.iter().map(|it| it.head().time_ms));
+        has = missed.position;
+    }
+    assert_eq!((times, has), (vec![10, 20, 30, 40, 50, 60], position([(live.start, 3)])));
+}
+
 /// The client's node has never heard of the start, and the position is from after the start's end.
 #[test]
 fn position_without_recent_start_needs_its_messages() {
