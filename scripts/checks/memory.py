@@ -5,6 +5,10 @@ In each case, the peak of a new node must stay below the limit. Meanwhile a heal
 every message of a backend, and health checks pass. New pages connect when the crowd has gone. The
 case `files` fills the only port of a platform's node up to its limit of open files instead.
 
+These items have no flood: removed users, of which the cluster holds 100,000; leases; the records of
+handlers' stays and of occupancy, which are presences; and a peer's full presence state, which has
+`limits.presence_transfer`.
+
 `--without-limit` shows what each flood takes from a node that has no limit.
 """
 
@@ -91,6 +95,9 @@ CASES = {
     ),
     "unread-replies": Row("replies to requests", CLOSED, floods.unread_replies),
     "unread-replays": Row("missed messages of subscribers", CLOSED, floods.unread_replays),
+    "unread-http": Row("history in HTTP responses", CLOSED_OR_REFUSED, floods.unread_http),
+    "unread-grpc": Row("history in gRPC responses", CLOSED_OR_REFUSED, floods.unread_grpc),
+    "unread-lists": Row("lists of presences", CLOSED, floods.unread_lists),
     # Input that a client does not finish
     "unfinished-websocket": large("WebSocket messages", CLOSED, floods.unfinished_frames),
     "unfinished-web": large(
@@ -128,6 +135,7 @@ CASES = {
     "subscriptions": Row(
         "subscriptions and topics", REFUSED, partial(floods.long_topics, SUBSCRIBE), flags=MANY
     ),
+    "patterns": Row("patterns, also on a peer", REFUSED, floods.patterns, 110, 2, MANY),
     "watches": Row("watches", REFUSED, partial(floods.long_topics, WATCH), flags=MANY),
     "presences": Row("presences", REFUSED, floods.new_presences),
     "metadata": Row("metadata that grows", REFUSED, floods.growing_presences),
@@ -164,6 +172,18 @@ CASES = {
         "calls that a handler has not answered",
         Check("`limits.handler_bytes`, 16 MiB"),
         partial(floods.handler_calls, 1),
+        flags=FAST,
+    ),
+    "handler-tenants": Row(
+        "such calls of many tenants",
+        Check("64 KiB for each tenant from 80%"),
+        partial(floods.handler_calls, 30),
+        flags=FAST,
+    ),
+    "live-parts": Row(
+        "HTML of live parts",
+        Check("`limits.live_bytes`, a sixteenth of the memory"),
+        floods.live_parts,
         flags=FAST,
     ),
     "tenants": Row(

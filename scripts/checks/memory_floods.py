@@ -321,6 +321,47 @@ def read_nothing(connect: Callable[[], socket.socket], read: bytes) -> None:
                 selector.unregister(key.fileobj)
 
 
+def unread_history(site: Site, connect: Callable[[], socket.socket], read: bytes) -> None:
+    site.session().confirm_all(publishes(["log:1"] * 30, 30_000))
+    read_nothing(connect, read)
+
+
+def unread_http(site: Site) -> None:
+    read = head("GET /v1/topics/log:1/history", site.bearer)
+    unread_history(site, lambda: site.connect(site.node.http), read)
+
+
+def unread_grpc(site: Site) -> None:
+    read = grpc_message(field(1, "log:1"), END_STREAM)
+    unread_history(site, lambda: site.grpc().open("PubSub/History").client, read)
+
+
+def unread_lists(site: Site) -> None:
+    room, metadata = field(1, "room"), field(4, "m" * 30_000)
+    tracks = (grpc_request(TRACK, room, field(2, str(n)), metadata) for n in range(30))
+    site.session().confirm_all(tracks)
+    read_nothing(lambda: site.grpc().open("Presence/List").client, grpc_message(room, END_STREAM))
+
+
+def patterns(site: Site) -> None:
+    """Subscribes through the last node."""
+    globs = (field(2, f"{number}:*") for number in range(90_000))
+    hoard(site.session(site.peer), (grpc_request(SUBSCRIBE, glob) for glob in globs))
+
+
+def live_parts(site: Site) -> None:
+    """A page shows 20 MB of HTML, which is twice what the node may keep."""
+    page = site.connect(site.web, reads=True)
+    exchange(page, head("GET /v1/live/websocket?vsn=2.0.0", *UPGRADE), b"\r\n\r\n")
+    for number in range(40):
+        topic = f"lv:Part-{number}"
+        token = site.sign(subscribe=[topic], live={"name": "Part", "args": {"n": number}})
+        exchange(page, join(topic, session=token), b"xEND")
+    [kept] = re.findall(r"(?m)^waxwing_live_html_bytes\S* (\d+)", site.node.get("/metrics"))
+    if not 0 < int(kept) <= 10 << 20:
+        raise Failed(f"the node keeps {kept} bytes of HTML")
+
+
 def unread_replays(site: Site) -> None:
     since = field(3, field(1, "log:1"), field(2, "1h"))
     read = grpc_message(field(1, "log:1") + since, END_STREAM)

@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use waxwing_base::types::{Namespace, Time};
 use waxwing_config::limits::LimitsHandle;
 use waxwing_rights::Handler;
+use waxwing_runtime::memory::{Pressure, SMALL_BYTES};
 use waxwing_runtime::supervise::{Clock, Supervisor, Task};
 
 use super::call::Call;
@@ -267,7 +268,10 @@ impl<P: Protocol> Backend<P> {
             caller: Caller { follow_up, reply },
         };
         let limits = self.deps.limits.get();
-        let limit = QueueSize { calls: limits.handler_calls, bytes: limits.handler_bytes };
+        // Each namespace has a queue of its own.
+        let most = if Pressure::High.is_reached() { SMALL_BYTES } else { usize::MAX };
+        let limit =
+            QueueSize { calls: limits.handler_calls, bytes: limits.handler_bytes.min(most) };
         // A full queue drops the reply, so the caller receives `Busy`.
         let is_queued = {
             let mut state = self.state.lock();

@@ -149,10 +149,10 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("starters", "waxwing new, until the board is in two windows", starters)
         .if_changed("scripts/checks/web-clients/starters.mjs scripts/checks/web-clients/board.mjs")
         .lanes(ALL_LANES),
-    check("memory", "stalled clients and a crowd in 256 MiB", || {
+    check("memory", "a flood of each thing that a node keeps", || {
         python("scripts/checks/memory.py")
     })
-    .if_changed("scripts/checks/memory.py")
+    .if_changed("scripts/checks/memory")
     .lanes(ALL_LANES),
     // In its rush of joins, a node of the debug build needs a processor of its own.
     check("handlers", "handlers in Python, JavaScript and PHP", handlers)
@@ -367,6 +367,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py scripts/checks/sick_nodes.py \
     scripts/checks/ruby_gem.py scripts/checks/rails_recipe.py scripts/checks/java_example.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
+    scripts/checks/memory_floods.py scripts/checks/memory_site.py scripts/checks/memory_wire.py \
     scripts/checks/contract.py scripts/checks/client_contract scripts/checks/alerts.py \
     scripts/checks/deploy_rollback.py scripts/checks/deploy_kubernetes.py \
     scripts/checks/web-clients/python_clients.py scripts/checks/web-clients/python_changes.py";

@@ -3,6 +3,7 @@
 use waxwing_base::types::Topic;
 use waxwing_pubsub::history::{Deletion, Since, position};
 use waxwing_router::{DeletionResult, HistoryPage};
+use waxwing_runtime::memory;
 
 use crate::auth::admissions;
 use crate::{AuthContext, Broker, BrokerError};
@@ -37,6 +38,10 @@ impl Broker {
         let topic = router.hasher().topic(auth.namespace(), topic, limits.topic)?;
         auth.may_subscribe(&topic, &admissions::NONE)?;
         let page = self.history_page(&topic, since, limit).await?;
+        let bytes: usize = page.batches.iter().map(|batch| batch.cost()).sum();
+        if bytes > memory::SMALL_BYTES && !memory::admits(true) {
+            return Err(BrokerError::MemoryShort);
+        }
         // The page may have messages from after a removal.
         self.authenticator().remaining(auth)?.may_subscribe(&topic, &admissions::NONE)?;
         Ok(page)

@@ -12,6 +12,7 @@ use waxwing_config::Limits;
 use waxwing_presence::{Count, Owner, Track, shard_of};
 use waxwing_replicator::{Listed, Page, PageToken, Query};
 use waxwing_router::{PublishError, SessionMoved};
+use waxwing_runtime::memory::{Pressure, SMALL_BYTES};
 
 use crate::auth::admissions;
 use crate::auth::http_writers::WriterEntry;
@@ -157,11 +158,12 @@ impl Broker {
 
 /// Shortens a page whose entries are large.
 fn bound_page(page: &mut Page) {
+    let most = if Pressure::High.is_reached() { SMALL_BYTES } else { PAGE_BYTES_MAX };
     let mut bytes = 0;
     let fits = page.entries.iter().take_while(|entry| {
         let shown = &entry.shown;
         bytes += shown.key().len() + shown.id().len() + shown.meta().len() + 128;
-        bytes <= PAGE_BYTES_MAX
+        bytes <= most
     });
     // A page has at least one entry.
     let fits = fits.count().max(1);

@@ -62,7 +62,7 @@ impl ClockDoubt {
 impl LastRun {
     fn downtime(&mut self, at: Moment) -> Downtime {
         let length = self.doubt.and_then(|doubt| doubt.downtime(at));
-        let is_in_doubt = length.is_some();
+        let is_in_doubt = length.is_some_and(|length| length > CLOCK_JUMP);
         let length = length.unwrap_or(self.downtime.length);
         self.downtime = Downtime { length, is_in_doubt, at: at.now };
         self.downtime
