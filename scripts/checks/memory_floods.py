@@ -344,9 +344,8 @@ def unread_lists(site: Site) -> None:
 
 
 def patterns(site: Site) -> None:
-    """Subscribes through the last node."""
     globs = (field(2, f"{number}:*") for number in range(90_000))
-    hoard(site.session(site.peer), (grpc_request(SUBSCRIBE, glob) for glob in globs))
+    hoard(site.session(), (grpc_request(SUBSCRIBE, glob) for glob in globs))
 
 
 def live_parts(site: Site) -> None:
