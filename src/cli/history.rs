@@ -185,7 +185,7 @@ async fn delete(topic: String, id: String, user: String, globals: &Globals) -> a
     }
     let what = format!("these nodes may still have deleted messages: {}", missing.join(", "));
     let hint =
-        "repeat the command; see: waxwing members, and waxwing status for a store that fails"
+        "start a stopped node while another one runs, or else repeat the command; see: waxwing members, and waxwing status for a store that fails"
             .to_owned();
     Err(Hinted { what, hint }.into())
 }

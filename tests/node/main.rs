@@ -20,6 +20,7 @@ mod history;
 mod http;
 mod idle;
 mod incidents;
+mod late_requests;
 mod leases;
 mod leaves;
 mod lists;

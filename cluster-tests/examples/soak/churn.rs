@@ -108,8 +108,11 @@ impl Churn {
             .buffer_unordered(VISITS_AT_ONCE);
         let restart = async {
             tokio::time::sleep(length / 2).await;
-            self.cluster.kill9(killed);
-            self.cluster.restart(killed);
+            // In a short last round, the kill would fail too many of the visits.
+            if length >= READY_WITHIN {
+                self.cluster.kill9(killed);
+                self.cluster.restart(killed);
+            }
         };
         let (results, ()): (Vec<anyhow::Result<()>>, ()) = tokio::join!(visits.collect(), restart);
         self.cluster.history_copied(READY_WITHIN).await.map_err(anyhow::Error::msg)?;

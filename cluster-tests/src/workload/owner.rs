@@ -89,16 +89,18 @@ impl Owner {
             };
             self.session.attachment += 1;
             self.session.hello = Some(client.resume_hello(false));
-            let left = match self.run_attachment(&workload, &mut client, node).await {
-                Ok(left) => left,
-                Err(_) => LeaveReason::Broken,
+            let (left, why) = match self.run_attachment(&workload, &mut client, node).await {
+                Ok(left) => (left, "it has left by itself".to_owned()),
+                Err(error) => (LeaveReason::Broken, error.to_string()),
             };
             if left != LeaveReason::Gone && !matches!(left, LeaveReason::Moved(_)) {
                 client.record_abandoned();
             }
             if left == LeaveReason::Broken && workload.stage(self.home) == Stage::Still {
-                workload
-                    .report_problem(format!("{} lost its attachment after the faults", self.name));
+                workload.report_problem(format!(
+                    "{} lost its attachment after the faults: {why}",
+                    self.name
+                ));
             }
             node = self.home;
             match left {

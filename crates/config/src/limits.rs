@@ -95,7 +95,7 @@ limits! {
 
     history: usize = 256 << 20, unit "bytes",
         about "Messages that are kept for topics with history, with the copies of other nodes' messages.",
-        at_limit "spare copies are removed, then the oldest messages of the largest topic, and latest values last.",
+        at_limit "spare copies are removed, then the oldest messages of the largest namespace's largest topic, and its latest values last.",
         setting size(MIB..=1_024 * GIB);
 
     namespace_history: usize = 128 << 20, unit "bytes per namespace",

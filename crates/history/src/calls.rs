@@ -202,6 +202,9 @@ impl HistoryService {
         self.clear_if_forgotten();
         let history = self.registry.history();
         match call {
+            Call::Read(_) if *from != self.name && self.lacks_deletions() => Reply::Refused(
+                "this node has yet to apply the deletions that it has missed".to_owned(),
+            ),
             Call::Append { start, node, after: None, offer, .. } => {
                 let upto = match self.sender(from, start, &node) {
                     Sender::Origin => history.copies.lock().upto_for_origin(start),

@@ -49,12 +49,14 @@ pub(crate) struct Learning {
     old_before: Mutex<Time>,
     /// The live peers whose notes this node has applied.
     met: Mutex<BTreeSet<Replica>>,
+    /// See `lacks_deletions`.
+    was_forgotten: AtomicBool,
 }
 
 impl Learning {
     pub(crate) fn new(began: Time) -> Self {
-        let (learned, began_alone, old_before, met) = Default::default();
-        Self { began, learned, began_alone, old_before, met }
+        let (learned, began_alone, old_before, met, was_forgotten) = Default::default();
+        Self { began, learned, began_alone, old_before, met, was_forgotten }
     }
 }
 
@@ -121,6 +123,22 @@ impl HistoryService {
         self.learning.met.lock().contains(peer)
     }
 
+    /// The cluster has forgotten this node, which has kept its messages.
+    pub(crate) fn request_all_notes(&self) {
+        self.learning.met.lock().clear();
+        self.learning.was_forgotten.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether this node was forgotten, and has not applied the notes of all peers since. It
+    /// answers no peer's read meanwhile.
+    pub(crate) fn lacks_deletions(&self) -> bool {
+        self.learning.was_forgotten.load(Ordering::Relaxed) && {
+            let has_all = !self.learning.met.lock().is_empty() && self.has_met_all();
+            self.learning.was_forgotten.store(!has_all, Ordering::Relaxed);
+            !has_all && self.membership.members().live_peers().next().is_some()
+        }
+    }
+
     fn has_met_all(&self) -> bool {
         self.membership.members().live_peers().all(|it| self.has_notes_of(&it.replica()))
     }
@@ -159,7 +177,9 @@ impl HistoryService {
                 // The notes of a peer also change when it forgets deletions.
                 let is_same_day = std::mem::replace(&mut day, self.now_ms() / DAY_MS) == day;
                 self.learning.met.lock().retain(|peer| is_same_day && live.contains(peer));
-                if has_changed || !is_same_day || self.clock.now() >= due || !self.has_witnesses() {
+                self.clear_if_forgotten();
+                let is_due = self.clock.now() >= due || self.lacks_deletions();
+                if has_changed || !is_same_day || is_due || !self.has_witnesses() {
                     let has_all = self.meet().await;
                     due =
                         self.clock.now() + if has_all { MEETING_INTERVAL } else { Duration::ZERO };

@@ -283,10 +283,12 @@ impl HistoryService {
     pub fn clear_if_forgotten(&self) {
         let times = self.membership.times_forgotten();
         let history = self.registry.history();
-        if self.times_forgotten.fetch_max(times, Ordering::AcqRel) < times
-            && history.is_on()
-            && !self.storing.is_on_disk()
-        {
+        if self.times_forgotten.fetch_max(times, Ordering::AcqRel) >= times || !history.is_on() {
+            return;
+        }
+        if self.storing.is_on_disk() {
+            self.request_all_notes();
+        } else {
             log::warn!(
                 "dropped the history of this node: the cluster had forgotten the node, so it may have missed deletions"
             );

@@ -65,6 +65,8 @@ pub struct HistoryReport {
     pub has_stored_topics: bool,
     /// Why topics with `store` are not stored.
     pub store_error: Option<String>,
+    /// Whether this node keeps stored messages for which it has no rules.
+    pub lacks_rules: bool,
     /// Why this node could not restore all logs.
     pub store_damage: Option<String>,
     /// Whether keys of publishes are forgotten early.
@@ -91,6 +93,7 @@ impl HistoryService {
             is_on: true,
             has_stored_topics: !self.storing.topics().is_empty(),
             store_error: self.storing.error(),
+            lacks_rules: self.storing.spared_topics(self.clock.now()).is_some(),
             store_damage: self.storing.damage(),
             has_too_many_keys,
             topics: own.topics,

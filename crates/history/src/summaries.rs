@@ -168,7 +168,8 @@ impl HistoryService {
             keys += parts.iter().map(|part| part.items.keys.len()).sum::<usize>();
             keys <= KEYS_MAX
         };
-        let topics = read.topics.iter().take(PARTS_MAX / (ended.len() + 1));
+        let most = if self.lacks_deletions() { 0 } else { PARTS_MAX / (ended.len() + 1) };
+        let topics = read.topics.iter().take(most);
         let mut topics: Vec<_> = topics.map(summary).take_while(fits).collect();
         if may_omit {
             omit_repeated(&mut topics);

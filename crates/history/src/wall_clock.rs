@@ -1,25 +1,24 @@
 //! The wall clock of messages, stamps and idempotency keys. Nodes compare these times, so one node
 //! with a wrong clock would forget keys and reorder messages on all of them.
 //!
-//! Invariant: after a jump of the host's clock, this one continues as before, until a peer has
-//! confirmed the new time or that has lasted.
+//! Invariant: this clock ignores a jump of the host's clock until a peer confirms it, or until it
+//! has lasted.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use waxwing_base::types::Time;
-use waxwing_pubsub::history::log::CLOCK_JUMP;
+use waxwing_membership::SKEW_MAX_MS;
 use waxwing_runtime::log;
 
 use crate::HistoryService;
-use crate::codec::millis;
 use crate::storing::codec::Moment;
 
 /// A node trusts its clock after this time.
 pub(crate) const DOUBT_TIME: Duration = Duration::from_hours(1);
-/// The same for a jump on a node whose earlier time no peer has confirmed. That time is often the
-/// wrong one, as after a boot.
+/// `DOUBT_TIME` for a node that has met no peer. Its earlier time is often the wrong one, as after a
+/// boot.
 const LONE_DOUBT_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
@@ -52,7 +51,7 @@ impl WallClock {
     #[inline]
     fn trusted(&self, host: Moment) -> Moment {
         let expected = self.epoch_ms.load(Ordering::Relaxed) + host.now.as_millis();
-        let has_jumped = host.unix_ms.abs_diff(expected) > millis(CLOCK_JUMP);
+        let has_jumped = host.unix_ms.abs_diff(expected) > SKEW_MAX_MS;
         Moment { unix_ms: if has_jumped { expected } else { host.unix_ms }, ..host }
     }
 

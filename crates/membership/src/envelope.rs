@@ -14,7 +14,7 @@ pub(super) const PIECE_MAX: usize = 1_000;
 /// Limit for the pieces of one message.
 pub(super) const PIECES_MAX: usize = 255;
 /// A datagram whose time differs by more is rejected.
-pub(super) const SKEW_MAX_MS: u64 = 30_000;
+pub const SKEW_MAX_MS: u64 = 30_000;
 /// Incarnations are close to the Unix time in milliseconds. A much higher one would leave no room
 /// to rise.
 pub(super) const INCARNATION_MAX: u64 = 1 << 60;

@@ -56,6 +56,7 @@ use self::seal::Keyring;
 use self::shared::{MembershipInner, Reply};
 use self::tombstones::Tombstone;
 pub use config::{IncarnationStore, MembershipConfig, MembershipError};
+pub use envelope::SKEW_MAX_MS;
 pub use member::{
     Addresses, ControlGroup, Load, Member, MemberNetwork, MemberState, MemberTraits, Members,
     RaftMembership, SharedMembers,

@@ -2039,7 +2039,7 @@ pub struct LogPart {
     /// `keys` lacks those of the messages up to this number
     #[prost(uint64, tag = "14")]
     pub unlisted_upto: u64,
-    /// the messages up to `floor` are hidden, because a clock is in doubt
+    /// the read would include messages that a clock in doubt hides
     #[prost(bool, tag = "15")]
     pub has_hidden: bool,
 }

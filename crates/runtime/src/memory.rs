@@ -15,7 +15,8 @@ use crate::metrics::names;
 /// The kernel holds at least this much for a full socket.
 pub const UNSENT_BYTES_MIN: usize = 32 << 10;
 
-/// Larger responses can fill the memory before the node notices that their clients don't read.
+/// The largest response from `Pressure::High` on. Larger ones can fill the memory before the node
+/// notices that their clients don't read.
 pub const SMALL_BYTES: usize = 64 << 10;
 
 static PRESSURE: AtomicU8 = AtomicU8::new(Pressure::Low as u8);

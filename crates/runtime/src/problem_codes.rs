@@ -222,8 +222,8 @@ problem_codes! {
         "The memory for history is full or almost full. Topics then lose messages that are younger than their rules allow.",
         "Raise `limits.history` or `limits.namespace_history`, give the node more memory, or let the rules keep less.";
     HISTORY_NOT_STORED = Warning "history_not_stored",
-        "A rule has `store`, but the node has no store, or its store fails or is slow. Messages are delivered, and a restart loses them.",
-        "Give the node a data directory or a database, or repair the one that the message names. See [Stored history](../stored-history.md#when-the-store-fails).";
+        "A rule has `store`, but the node has no store, or its store fails or is slow. Messages are delivered, and a restart loses them. Or the node has started without the rules of its stored history.",
+        "Give the node a data directory or a database, repair the one that the message names, or start the node with its file. See [Stored history](../stored-history.md#when-the-store-fails).";
     HISTORY_DAMAGED = Warning "history_damaged",
         "The node has found damage in its stored history. Clients that need the lost messages receive a gap.",
         "Check the disk or the database. See [Stored history](../stored-history.md#when-the-store-fails).";

@@ -269,7 +269,7 @@ impl<P: Protocol> Backend<P> {
         };
         let limits = self.deps.limits.get();
         // Each namespace has a queue of its own.
-        let most = if Pressure::High.is_reached() { SMALL_BYTES } else { usize::MAX };
+        let most = if Pressure::High.is_reached() { SMALL_BYTES.max(bytes) } else { usize::MAX };
         let limit =
             QueueSize { calls: limits.handler_calls, bytes: limits.handler_bytes.min(most) };
         // A full queue drops the reply, so the caller receives `Busy`.

@@ -420,8 +420,8 @@ impl Judge<'_> {
         let has_met = !self.has(TroubleKind::Several, time.clone());
         let is_deleted = |it: &&usize| {
             let Message { begun, attempts, confirmed, deleted, .. } = &self.model.messages[**it];
-            // "A node that starts with a clock that is five minutes off takes a repeat for a new
-            // message."
+            // "A node that starts with a clock that is five or more minutes off can take a repeat
+            // for a new message."
             let published = *begun..=confirmed.as_ref().map_or(u64::MAX, |(at, _)| *at);
             let may_be_two = attempts.len() > 1 && self.has(TroubleKind::WrongClock, published);
             deleted.is_some_and(|at| at < *time.start()) && !may_be_two
@@ -432,7 +432,7 @@ impl Judge<'_> {
         // No report excuses the loss of a stored message whose disk is intact.
         let needs_all =
             *kind == ReadKind::Final && self.topic.is_stored && !self.plan.has_small_limit;
-        // "It logs a warning, and serves no stored message."
+        // "It reports `history_not_stored`, and serves no stored message."
         let is_unserved = *kind == ReadKind::Value && self.has(TroubleKind::NoRules, time.clone());
         if *kind == ReadKind::Values || is_unserved || loss.is_some() && !needs_all {
             return Ok(());

@@ -1201,6 +1201,18 @@ scenarios! {
         read n0 log:0 created paid
         read n1 log:0 created paid",
 
+    frozen_and_forgotten_node_applies_deletions: "
+        nodes 3 with disks
+        publish n0 log:0 deleted
+        publish n0 log:0 paid
+        freeze n0
+        wait 700000
+        delete n1 log:0 deleted
+        thaw n0
+        recover 3
+        read n1 log:0 paid
+        read n0 log:0 paid",
+
     read_only_disk_confirms_nothing: "
         nodes 3 with disks
         publish n0 log:0 created

@@ -39,7 +39,7 @@ impl Broker {
         auth.may_subscribe(&topic, &admissions::NONE)?;
         let page = self.history_page(&topic, since, limit).await?;
         let bytes: usize = page.batches.iter().map(|batch| batch.cost()).sum();
-        if bytes > memory::SMALL_BYTES && !memory::admits(true) {
+        if bytes > memory::SMALL_BYTES && page.batches.len() > 1 && !memory::admits(true) {
             return Err(BrokerError::MemoryShort);
         }
         // The page may have messages from after a removal.

@@ -4,6 +4,7 @@
 //! between.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::vec;
 
 use waxwing_base::types::small_set::IntoIter;
@@ -56,7 +57,10 @@ impl Drop for Attachment {
             table.count_attached(&self.info, false);
             table.servers.remove_attachment(self.state.id)
         };
-        shared.decide(Input::Lost { session: self.session(), attachment: self.state.id });
+        let lost = Input::Lost { session: self.session(), attachment: self.state.id };
+        if shared.decide(lost).is_empty() && self.state.is_registered.load(Ordering::Relaxed) {
+            self.release_late_presences();
+        }
         let reason = self.state.reason().cloned().unwrap_or(DisconnectReason::Failed);
         let (front, label) = (self.info.front(), reason.label());
         metrics::counter!(names::SESSIONS_CLOSED, "front" => front, "reason" => label).increment(1);
@@ -68,6 +72,15 @@ impl Drop for Attachment {
 }
 
 impl Attachment {
+    /// A request that was under way when the session moved or ended can still have tracked a
+    /// presence. Nothing else would end that one.
+    fn release_late_presences(&self) {
+        let (table, owner) = (self.shared.table.lock(), self.state.owner());
+        if table.sessions.view(owner.session).is_none() {
+            self.shared.replicator.moved(owner.session, owner.epoch.saturating_add(1));
+        }
+    }
+
     fn note_end(&self, reason: DisconnectReason, topics: &[Topic], server: Option<&Server>) {
         let (mailbox, now) = (self.state.mailbox.report(), self.shared.clock.now());
         let topics = topics.iter().map(|topic| short(&topic.to_string()));

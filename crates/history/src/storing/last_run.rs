@@ -31,7 +31,7 @@ pub(super) struct LastRun {
     downtime: Downtime,
     /// The wall clock's time at `Time::ZERO`, from the last call of `follow_clock`.
     epoch_ms: Option<u64>,
-    /// The rules of the stored logs are from no file.
+    /// Whether the stored logs were written without a file of rules.
     may_lack_file: bool,
     has_file: bool,
     /// The stored topics of restored logs, if this start lacks its rules, and for how long.

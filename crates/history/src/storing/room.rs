@@ -29,7 +29,7 @@ impl HistoryService {
         let Ok(stored) = self.read_headers(store).await.map(BTreeMap::from_iter) else { return };
         let has_unrestored = self.storing.headers.lock().values().any(Option::is_none);
         if clears_unrestored && has_unrestored && self.restore_abandoned(store).await.is_ok() {
-            // The others are dropped logs from here on.
+            // Treats the logs that are still unrestored as dropped.
             for (start, header) in self.storing.headers.lock().iter_mut() {
                 *header = header.take().or_else(|| stored.get(start).cloned());
             }

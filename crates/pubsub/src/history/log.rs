@@ -576,7 +576,7 @@ pub struct TopicItems {
     /// Messages up to this number may be missing. 0 if the client requests messages since a
     /// time, and all missing messages are older.
     pub floor: u64,
-    /// The messages up to `floor` are only hidden, and may be young.
+    /// The read would include messages that are hidden.
     pub has_hidden: bool,
     /// Further messages follow the last batch.
     pub more: bool,

@@ -212,7 +212,7 @@ pub fn merge(mut answers: Answers, wanted: &ReadRange) -> MissedMessages {
     if let Since::Last(most) | Since::Replay { most, .. } = wanted.since {
         let found: u64 =
             logs().flat_map(|it| &it.items.batches).map(|it| u64::from(it.count())).sum();
-        let is_short = found < u64::from(most) && !logs().any(|it| it.items.more);
+        let is_short = found < u64::from(most);
         losses.extend((is_short && logs().any(|it| it.items.has_hidden)).then_some(Loss::Evicted));
     }
     let has_keys = || logs().flat_map(|log| &log.items.batches).any(|it| it.once().is_some());
@@ -408,7 +408,7 @@ struct Source {
     next: Option<Stamp>,
     /// The client's position does not need the start once everything is read.
     is_omitted: bool,
-    /// Until then it does, or a later page would begin the start's messages again.
+    /// The position keeps such a start until the last page. Otherwise a later page would repeat it.
     has_messages: bool,
     /// The last numbers of the batches that the client must not receive.
     repeats: HashSet<u64>,

@@ -14,6 +14,11 @@ pub(super) fn add(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
         let hint = "give the node a working disk in node.data_dir, or a database in database.url";
         all.push(problem(codes::HISTORY_NOT_STORED, "", message, hint));
     }
+    if history.lacks_rules {
+        let message = "this node has stored history but no rules, and deletes it within a day";
+        let hint = "start the node with its --app-file or --access-file";
+        all.push(problem(codes::HISTORY_NOT_STORED, "", message.to_owned(), hint));
+    }
     if let Some(damage) = &history.store_damage {
         let message = format!("this node has lost stored history: {damage}");
         all.push(problem(codes::HISTORY_DAMAGED, "", message, "check the disk or the database"));

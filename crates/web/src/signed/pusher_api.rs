@@ -228,7 +228,7 @@ impl PusherApi<'_> {
     }
 
     async fn describe(&self, channel: &str, wanted: Attributes) -> Result<Value, Refusal> {
-        let WebDeps { broker, router, clock, .. } = self.deps;
+        let WebDeps { broker, router, .. } = self.deps;
         let (wanted, topic, mut answer) =
             (wanted.of_channel(channel), self.topic(channel)?, json!({}));
         if wanted.user_count {
@@ -242,7 +242,7 @@ impl PusherApi<'_> {
             let kept_s = router.kept(&topic, None).map_or(0, |kept| kept.keep.age.as_secs());
             let kept = Box::pin(broker.read_history(&self.auth, channel, NEWEST, 1)).await?;
             for batch in kept.batches.iter().filter(|batch| batch.sender().is_none()) {
-                let age_s = clock.unix_ms().saturating_sub(batch.head().time_ms) / 1_000;
+                let age_s = router.history().now_ms().saturating_sub(batch.head().time_ms) / 1_000;
                 batch.visit_messages(&mut |_, payload, _| {
                     let ttl = kept_s.saturating_sub(age_s);
                     answer["cache"] = json!({ "data": payload_text(payload), "ttl": ttl });

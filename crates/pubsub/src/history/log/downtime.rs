@@ -24,7 +24,7 @@ pub struct Downtime {
 }
 
 impl Log {
-    /// Call this before `extend`, or after `restore` with items whose times are later by its length.
+    /// Call this before `extend`, or after `restore` with times that are later by its length.
     pub fn set_downtime(&mut self, downtime: Downtime) {
         self.downtime = Some(downtime);
     }

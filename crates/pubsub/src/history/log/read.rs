@@ -46,7 +46,9 @@ impl Log {
             let mut items = if has(log) { log.state_of(topic, since) } else { unstored() };
             if let Some(messages) = messages {
                 let after = log.number_before(messages, since).max(messages.last_upto(oldest));
-                let after = log.hidden_of(topic).map_or(after, |hidden| hidden.number.max(after));
+                let hidden = log.hidden_of(topic).map_or(0, |hidden| hidden.number);
+                items.has_hidden = hidden > after;
+                let after = after.max(hidden);
                 (items.keys, items.unlisted_upto) = log.last_keys(topic, after);
                 let at = messages.index_after(after);
                 next.extend(
@@ -92,7 +94,6 @@ impl Log {
         let (highest, is_value_lost) = self.value_of(topic);
         TopicItems {
             floor: if is_older { 0 } else { number },
-            has_hidden: hidden.is_some(),
             highest,
             is_value_lost,
             ..TopicItems::default()

@@ -4,8 +4,8 @@
 //! or shrunk by about a quarter, so most appends move none. The first topic of the highest class
 //! loses messages first. No other topic of its `Rank` is more than one and a half times as large.
 //!
-//! Namespaces are sorted in the same way, by their *weight*, which estimates their memory. In a full
-//! log, the heaviest one loses, so a flood of small topics takes nothing from a lighter namespace.
+//! Namespaces are sorted in the same way, by their *weight*, which estimates their memory. In a
+//! full log, the heaviest one loses, so a flood of small topics takes nothing from lighter ones.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound::Excluded;
@@ -48,11 +48,12 @@ pub(super) struct SizeEntry {
     /// 0 if the topic is not listed.
     class: u16,
     size: Size,
+    batches: usize,
 }
 
 impl SizeEntry {
     pub(super) fn new(id: u64) -> Self {
-        Self { id, class: 0, size: Size::default() }
+        Self { id, class: 0, size: Size::default(), batches: 0 }
     }
 }
 
@@ -73,6 +74,7 @@ pub(super) struct Sizes {
 #[derive(Debug, Default)]
 struct Group {
     size: Size,
+    batches: usize,
     /// By class and id. Of one class, the topic with the oldest beginning comes first.
     topics: BTreeMap<(u16, u64), Topic>,
     /// Whether `Sizes::resized` has the namespace.
@@ -114,8 +116,9 @@ impl Sizes {
         let class = class_of(log.rank(), log.size.bytes);
         let (listed, size) = (&mut log.listed, log.size);
         let before = std::mem::replace(&mut listed.size, size);
+        let former_batches = std::mem::replace(&mut listed.batches, log.batches.len());
         let stays = stays_in(listed.class, class);
-        if stays && size == before {
+        if stays && size == before && listed.batches == former_batches {
             return;
         }
         let from = (listed.class, listed.id);
@@ -133,6 +136,7 @@ impl Sizes {
                 }
             }
         }
+        group.batches = group.batches + listed.batches - former_batches;
         let class = class_of(Rank::Value, group.weight());
         if !stays_in(group.class, class) {
             let from = std::mem::replace(&mut group.class, class);
@@ -223,7 +227,7 @@ impl Sizes {
 impl Group {
     fn weight(&self) -> u64 {
         self.size.bytes
-            + self.size.messages * BATCH_MEMORY
+            + self.batches as u64 * BATCH_MEMORY
             + self.topics.len() as u64 * TOPIC_MEMORY
     }
 
@@ -233,7 +237,7 @@ impl Group {
     }
 }
 
-/// An entry moves down only by two classes, so that it rests at a border.
+/// An entry moves down only by two classes, so a size near a boundary does not move it each time.
 fn stays_in(listed: u16, class: u16) -> bool {
     class == listed || (class > 0 && class == listed.saturating_sub(1))
 }
