@@ -135,7 +135,7 @@ CASES = {
     "subscriptions": Row(
         "subscriptions and topics", REFUSED, partial(floods.long_topics, SUBSCRIBE), flags=MANY
     ),
-    "patterns": Row("patterns, also on a peer", REFUSED, floods.patterns, 136, 2, MANY),
+    "patterns": Row("patterns, also on a peer", REFUSED, floods.patterns, 144, 2, MANY),
     "watches": Row("watches", REFUSED, partial(floods.long_topics, WATCH), flags=MANY),
     "presences": Row("presences", REFUSED, floods.new_presences),
     "metadata": Row("metadata that grows", REFUSED, floods.growing_presences),
