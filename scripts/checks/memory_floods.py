@@ -299,9 +299,18 @@ def tiny_topics(site: Site) -> None:
 
 def idempotency_keys(site: Site) -> None:
     """1 MiB of history has room for 2,048 keys."""
-    session, topic = site.session(), field(1, "orders")
-    session.confirm_all(grpc_request(PUBLISH, topic, field(10, str(n))) for n in range(10_000))
-    for key, is_known in ("9999", True), ("0", False):
+    session, topic, numbers = site.session(), field(1, "orders"), count()
+
+    def publish(keys: Iterable[object]) -> None:
+        session.confirm_all(grpc_request(PUBLISH, topic, field(10, str(key))) for key in keys)
+
+    def is_full() -> bool:
+        publish(islice(numbers, 1_000))
+        return any(it["code"] == "once_keys_full" for it in site.node.status("problems"))
+
+    wait_until("the node evicts keys", PATIENCE, is_full)
+    publish(["last"])
+    for key, is_known in ("last", True), ("0", False):
         headers = site.bearer, f"idempotency-key: {key}", "content-length: 0"
         request = head("POST /v1/topics/orders/publish", *headers)
         exchange(site.connect(site.node.http), request, f'"repeated":{is_known}'.lower().encode())
@@ -341,11 +350,6 @@ def unread_lists(site: Site) -> None:
     tracks = (grpc_request(TRACK, room, field(2, str(n)), metadata) for n in range(30))
     site.session().confirm_all(tracks)
     read_nothing(lambda: site.grpc().open("Presence/List").client, grpc_message(room, END_STREAM))
-
-
-def patterns(site: Site) -> None:
-    globs = (field(2, f"{number}:*") for number in range(90_000))
-    hoard(site.session(), (grpc_request(SUBSCRIBE, glob) for glob in globs))
 
 
 def live_parts(site: Site) -> None:

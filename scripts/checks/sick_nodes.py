@@ -210,7 +210,7 @@ def vanished(program: Path) -> None:
             subprocess.run(["ip", "address", "del", "10.0.0.2/32", "dev", "lo"], check=True)
 
             def have_ended() -> bool:
-                sockets = run("ss", "-Htn", "state", "established", "dst", "10.0.0.2")
+                sockets = run(Path("ss"), "-Htn", "state", "established", "dst", "10.0.0.2")
                 return receivers(b"gone") == 0 and not sockets
 
             wait_until("the subscriber and the streams end", 4 * IDLE_S, have_ended)
