@@ -320,7 +320,7 @@ impl Log {
             if last <= self.upto {
                 continue;
             }
-            let at = at + self.stopped_for();
+            let at = self.downtime.map_or(at, |downtime| at + downtime.length);
             match content {
                 Content::Batch(batch) => {
                     self.finish_topic(batch.topic());
@@ -434,11 +434,14 @@ impl Log {
     }
 
     fn item(&self, last: u64, entry: LogContent<'_>) -> Option<Item> {
-        let item = match entry {
-            LogContent::Batch(topic) => self.topics.get(topic)?.item(last)?,
-            LogContent::Trace(item) => item.clone(),
+        let mut item = match entry {
+            LogContent::Batch(topic) => self.topics.get(topic)?.item(last),
+            LogContent::Trace(item) => Some(item.clone()),
         };
-        Some(Item { at: self.with_downtime(item.at), ..item })
+        if let (Some(item), Some(downtime)) = (&mut item, &self.downtime) {
+            item.at = downtime.added_to(item.at);
+        }
+        item
     }
 
     fn published(&self, last: u64, entry: LogContent<'_>) -> Option<Time> {

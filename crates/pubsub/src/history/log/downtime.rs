@@ -23,6 +23,13 @@ pub struct Downtime {
     pub at: Time,
 }
 
+impl Downtime {
+    /// Converts a time of a restored log for other logs, and for the store.
+    pub(super) fn added_to(self, at: Time) -> Time {
+        Time::from_micros(at.as_micros().saturating_sub(self.length.as_micros() as u64))
+    }
+}
+
 impl Log {
     /// Call this before `extend`, or after `restore` with times that are later by its length.
     pub fn set_downtime(&mut self, downtime: Downtime) {
@@ -32,20 +39,12 @@ impl Log {
     /// `epoch_ms` is the wall clock's time at `Time::ZERO`. Call this once a second.
     pub fn follow_clock(&mut self, epoch_ms: u64, downtime: Downtime) {
         self.downtime = self.downtime.and(Some(downtime));
-        let epoch_ms = epoch_ms.saturating_sub(self.stopped_for().as_millis() as u64);
+        let length = self.downtime.map_or(Duration::ZERO, |it| it.length);
+        let epoch_ms = epoch_ms.saturating_sub(length.as_millis() as u64);
         let difference = Duration::from_millis(self.epoch_ms.abs_diff(epoch_ms));
         if self.epoch_ms != u64::MAX && difference > CLOCK_JUMP {
             self.epoch_ms = epoch_ms;
         }
-    }
-
-    pub(super) fn stopped_for(&self) -> Duration {
-        self.downtime.map_or(Duration::ZERO, |it| it.length)
-    }
-
-    /// Converts a time of this log for other logs, and for the store.
-    pub(super) fn with_downtime(&self, at: Time) -> Time {
-        Time::from_micros(at.as_micros().saturating_sub(self.stopped_for().as_micros() as u64))
     }
 
     /// The time by which messages are too old to stay.
