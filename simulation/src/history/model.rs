@@ -288,7 +288,11 @@ impl Judge<'_> {
             || self.plan.has_small_limit
                 && [Away, Paused, CutOff].iter().any(|it| self.has(*it, away.clone()));
         let is_true = match &reason[..] {
-            "evicted" => self.topic.may_evict,
+            // "A read that could include them reports `evicted`." Only values have a short age.
+            "evicted" => {
+                self.topic.may_evict
+                    || self.topic.kind.has_value() && self.has(TroubleKind::WrongClock, 0..=at)
+            }
             "SLOW_SUBSCRIBER" => self.topic.may_evict && self.plan.has_small_mailboxes,
             "no_answer" => is_silent || is_gone,
             // A gap has this reason for `no_answer`, and for messages that a link has dropped.
