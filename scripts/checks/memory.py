@@ -5,9 +5,9 @@ In each case, the peak of a new node must stay below the limit. Meanwhile a heal
 every message of a backend, and health checks pass. New pages connect when the crowd has gone. The
 case `files` fills the only port of a platform's node up to its limit of open files instead.
 
-These items have no flood: patterns, which are refused like subscriptions; removed users, of which
-the cluster holds 100,000; leases; the records of handlers' stays and of occupancy, which are
-presences; and a peer's full presence state, which has `limits.presence_transfer`.
+These items have no flood: removed users, of which the cluster holds 100,000; leases; the records of
+handlers' stays and of occupancy, which are presences; and a peer's full presence state, which has
+`limits.presence_transfer`.
 
 `--without-limit` shows what each flood takes from a node that has no limit.
 """
@@ -68,7 +68,7 @@ def large(item: str, check: Check, flood: Callable[[Site], None]) -> Row:
     return Row(item, check, flood, limit_mib=256)
 
 
-MANY = "--limits-topic=8KiB --limits-watches=100000"
+MANY = "--limits-topic=8KiB --limits-patterns=100000 --limits-watches=100000"
 FAST = "--limits-web-bytes=1GiB --limits-web-joins=100000 --limits-web-events=100000"
 CASES = {
     # Output that a client does not read
@@ -135,6 +135,7 @@ CASES = {
     "subscriptions": Row(
         "subscriptions and topics", REFUSED, partial(floods.long_topics, SUBSCRIBE), flags=MANY
     ),
+    "patterns": Row("patterns, also on a peer", REFUSED, floods.patterns, 144, 2, MANY),
     "watches": Row("watches", REFUSED, partial(floods.long_topics, WATCH), flags=MANY),
     "presences": Row("presences", REFUSED, floods.new_presences),
     "metadata": Row("metadata that grows", REFUSED, floods.growing_presences),

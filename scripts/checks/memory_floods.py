@@ -352,6 +352,11 @@ def unread_lists(site: Site) -> None:
     read_nothing(lambda: site.grpc().open("Presence/List").client, grpc_message(room, END_STREAM))
 
 
+def patterns(site: Site) -> None:
+    globs = (field(2, f"{number}:*") for number in range(90_000))
+    hoard(site.session(), (grpc_request(SUBSCRIBE, glob) for glob in globs))
+
+
 def live_parts(site: Site) -> None:
     """A page shows 20 MB of HTML, which is twice what the node may keep."""
     page = site.connect(site.web, reads=True)
