@@ -1,6 +1,5 @@
 //! How the program allocates memory, and returns what it no longer needs.
 
-use std::hint::black_box;
 use std::time::Duration;
 
 use tokio::runtime::{Handle, Runtime};
@@ -10,12 +9,8 @@ use tokio::runtime::{Handle, Runtime};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// mimalloc returns the free memory of a thread once in 10,000 allocations that its fast path can't
-/// serve. A quiet node makes few of these, so each thread makes some at this interval.
+/// By itself, mimalloc returns the free memory of a thread only while that thread allocates much.
 const COLLECT_EVERY: Duration = Duration::from_secs(2);
-const ALLOCATIONS: usize = 2_500;
-/// mimalloc has lists of free blocks for sizes up to 1 KiB.
-const ALLOCATION: usize = 2 << 10;
 /// A process with less data has little to return. An idle node has about 6 MiB.
 const SMALL_KIB: u64 = 8 << 10;
 
@@ -25,18 +20,15 @@ pub fn return_free_memory(runtime: &Runtime) {
         let runtime = Handle::current();
         loop {
             tokio::time::sleep(COLLECT_EVERY).await;
-            // The allocations occupy all worker threads for half a millisecond.
             if resident_data_kib().is_some_and(|kib| kib < SMALL_KIB) {
                 continue;
             }
             // Idle threads take tasks from busy ones, so almost every thread gets one.
             for _ in 0..2 * runtime.metrics().num_workers() {
-                runtime.spawn(async {
-                    for _ in 0..ALLOCATIONS {
-                        drop(black_box(Vec::<u8>::with_capacity(ALLOCATION)));
-                    }
-                });
+                runtime.spawn(async { mimalloc::collect(false) });
             }
+            // The threads for files take turns.
+            runtime.spawn_blocking(|| mimalloc::collect(false));
         }
     });
 }

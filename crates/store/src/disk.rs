@@ -31,7 +31,7 @@ const BEHIND_FILE: &str = "history.behind";
 /// The name has the number of the format.
 const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows-1");
 /// Clients read from the logs in memory, so the cache only serves writes.
-const CACHE_BYTES: usize = 8 << 20;
+const CACHE_BYTES: usize = 2 << 20;
 /// Number of rows in one step of `Store::shrink`. Each may need a page of the reserve.
 const SHRINK_ROWS: usize = 256;
 /// Other writes can use the reserve, so the store fills it after so many calls of `set_caught_up`.
