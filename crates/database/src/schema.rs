@@ -17,6 +17,7 @@ const FILES: &[&str] = &[
     include_str!("../sql/bookmarks.sql"),
     include_str!("../sql/traces.sql"),
     include_str!("../sql/records.sql"),
+    include_str!("../sql/enqueue.sql"),
     include_str!("../sql/jobs.sql"),
     include_str!("../sql/rounds.sql"),
     include_str!("../sql/crashes.sql"),
