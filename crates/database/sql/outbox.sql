@@ -229,18 +229,3 @@ BEGIN
     EXECUTE format('DROP TRIGGER %I ON %s', watch, relation);
   END LOOP;
 END $$;
-
--- Deletes the published rows, and returns the next ones: 1,000 at most, with about 4 MiB. A lost
--- deletion would repeat its messages, so the commit waits for the disk.
-CREATE OR REPLACE FUNCTION waxwing._next_messages(me text, published bigint[])
-RETURNS SETOF waxwing.outbox LANGUAGE plpgsql
-SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-  DELETE FROM waxwing.outbox WHERE id = ANY (published);
-  IF waxwing._leads(me) THEN
-    RETURN QUERY SELECT (o.message).* FROM (
-      SELECT f.message, f.id, sum(f.size) OVER (ORDER BY f.id) - f.size AS before
-      FROM (SELECT m AS message, m.id, m.size FROM waxwing.outbox m ORDER BY m.id LIMIT 1000) f
-    ) o WHERE o.before < 4194304 ORDER BY o.id;
-  END IF;
-END $$;
