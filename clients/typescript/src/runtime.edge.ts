@@ -61,6 +61,7 @@ export const runtime: Runtime = {
     for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
     return btoa(text);
   },
+  byteLength: (text) => new TextEncoder().encode(text).length,
   // The platforms encode other characters in different ways.
   toHeader: (text) => (/^[ -~]*$/.test(text) ? text : undefined),
   randomBytes,

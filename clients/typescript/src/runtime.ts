@@ -17,6 +17,8 @@ export interface Runtime {
   regularFile?(path: string): string | undefined;
   fromBase64(text: string): Uint8Array;
   toBase64(bytes: Uint8Array): string;
+  /** The length of a text in UTF-8. */
+  byteLength(text: string): number;
   /** The value with which `fetch` sends a text as UTF-8. `undefined` if there is none. */
   toHeader(text: string): string | undefined;
   randomBytes(length: number): Uint8Array;
@@ -48,6 +50,7 @@ export const runtime: Runtime = {
   },
   fromBase64: (text) => Buffer.from(text, 'base64'),
   toBase64: (bytes) => Buffer.from(bytes).toString('base64'),
+  byteLength: (text) => Buffer.byteLength(text),
   toHeader: (text) => Buffer.from(text).toString('latin1'),
   randomBytes,
   hmacSha256: (key, ...parts) => parts.reduce((hmac, part) => hmac.update(part), createHmac('sha256', key)).digest(),

@@ -1,11 +1,12 @@
 import { findApp, SET_APP } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { toJson } from '../input.js';
-import { errorText, withoutRecord, type JobAnswer } from '../jobs.js';
+import { withoutRecord, type JobAnswer } from '../jobs.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
 import type { StateAnswer, StateCall } from '../state.js';
 import { inTrace } from '../trace.js';
+import { answerEvent, answerRun, type Run } from './runs.js';
 
 /** What a page does: it joins a topic, sends an event, or has left. */
 export interface Call {
@@ -74,7 +75,7 @@ export type Decide<Received = Call> = (call: Received) =>
 
 type AnswerTo<Received> = Received extends StateCall<infer State> ? StateAnswer<State> : Answer;
 
-type Row = Call & { data?: string; version?: number; traceparent?: string };
+type Row = Call & { data?: string; version?: number; traceparent?: string; run?: Run };
 
 /** Older requests are refused, because they may be recorded copies. */
 const AGE_SECONDS_MAX = 300;
@@ -115,17 +116,18 @@ export async function respond(
   const fault = findFault(key, header, body);
   if (fault) return { status: 401, json: toJson({ error: fault }) };
   const value = JSON.parse(new TextDecoder().decode(body)) as Row | Row[];
-  const answer = async ({ data, ...call }: Row) => {
-    if ((call.type as string) === 'probe') return '{}';
+  const decideRow = ({ data, ...call }: Row) => {
     const decoded = data === undefined ? call : { ...call, payload: runtime.fromBase64(data) };
-    return toJson((await inTrace(call.traceparent, () => decide(decoded))) ?? {});
+    return inTrace(call.traceparent, () => decide(decoded));
   };
-  if (Array.isArray(value)) return { status: 200, json: await answerList(value, answer) };
-  const json = await answer(value).catch((error: unknown) => {
-    if (!isStored(value)) throw error;
-    return failedAttempt(error);
-  });
-  return { status: 200, json };
+  const answer = async (row: Row) => {
+    if ((row.type as string) === 'probe') {
+      const { run, namespace, time } = row;
+      return run ? answerRun(run, { namespace, time }, (call) => decideRow(call as Row)) : '{}';
+    }
+    return isStored(row) ? answerEvent(() => decideRow(row)) : toJson((await decideRow(row)) ?? {});
+  };
+  return { status: 200, json: await (Array.isArray(value) ? answerList(value, answer) : answer(value)) };
 }
 
 /** Nodes read no longer answer. */
@@ -149,25 +151,16 @@ function isStored({ type, version }: Row): boolean {
   return version !== undefined && type !== 'join';
 }
 
-/** The node keeps the text for operators, and sends it to no page. */
-function failedAttempt(error: unknown): string {
-  console.error('waxwing: the handler has failed:', error);
-  return toJson({ status: 'failed', error: errorText(error) });
-}
-
 /**
  * A list has the calls of several pages, so a call that fails is refused alone. The request fails if
- * all calls fail, or if a `leave` does, which the node then repeats. A refusal would end the event
- * of a topic with state, so such an event gets a failed attempt.
+ * all calls fail, or if a `leave` does, which the node then repeats.
  */
 async function answerList(rows: Row[], answer: (row: Row) => Promise<string>): Promise<string> {
   const results = await Promise.allSettled(rows.map(answer));
   const haveAllFailed = results.every(({ status }) => status === 'rejected');
   const answers = results.map((result, at) => {
     if (result.status === 'fulfilled') return result.value;
-    const row = rows[at]!;
-    if (isStored(row)) return failedAttempt(result.reason);
-    if (haveAllFailed || row.type === 'leave') throw result.reason;
+    if (haveAllFailed || rows[at]!.type === 'leave') throw result.reason;
     console.error('waxwing: the handler has failed:', result.reason);
     return toJson({ ...refuse('handler_failed', 'the handler has failed'), retry: true });
   });

@@ -103,9 +103,9 @@ test('one route answers each call of a list', async (t) => {
   ];
   const message = "add state = true to the rule for 'game:*'";
   const cases = [
-    [{ ...call, event: 'end' }, { state: null, effects }],
-    [{ ...call, event: 'pause' }, { effects: [{ type: 'timer', event: 'idle', after: null }] }],
-    [{ ...call, event: 'crash' }, { status: 'failed', error: 'no board' }],
+    [{ ...call, event: 'end' }, { state: null, effects, runs: true }],
+    [{ ...call, event: 'pause' }, { effects: [{ type: 'timer', event: 'idle', after: null }], runs: true }],
+    [{ ...call, event: 'crash' }, { status: 'failed', error: 'no board', runs: true }],
     [{ ...call, event: 'move', version: undefined }, refuse('no_state', message)],
     [{ type: 'probe', topic: '' }, {}],
     [{ type: 'join', topic: 'room:1' }, { response: { room: 1 } }],
