@@ -6,6 +6,7 @@ import json
 from base64 import urlsafe_b64decode
 from collections.abc import Iterator
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from django.contrib.auth import get_user_model
@@ -19,6 +20,7 @@ from django.utils.functional import SimpleLazyObject
 from django_project.settings import HANDLER_SECRET, WAXWING
 from test_handlers import JOIN, sign
 from test_live import EVENT, RENDER, claims_of, post, reason
+from test_runs import event, run
 
 from waxwing_client.django import Live, handler, page_token, render_live
 from waxwing_client.django.testing import LivePage
@@ -66,6 +68,10 @@ def reasons(*callers: dict[str, Any], path: str = "/routes") -> list[str | None]
     answers = post([call | it for call in CALLS for it in callers], path).json()
     found = [it["response"]["reason"] if it.get("status") == "error" else None for it in answers]
     assert found == found[: len(callers)] * len(CALLS)
+    events = [event({"number": 1}, client="c", **it) for it in callers]
+    with patch("waxwing_client._runs.monotonic", lambda: 0):
+        answers = post(run(*events, topic="tally:1"), path).json()["answers"]
+    assert [it["response"].get("reason") for it in answers] == found[: len(callers)]
     return found[: len(callers)]
 
 
@@ -81,7 +87,7 @@ def test_page_never_acts_as_next_owner(ann: HttpRequest, path: str, is_deleted: 
     ann.user = USERS.create(username="ann")
     with CaptureQueriesContext(connection) as queries:
         assert reasons(first, caller(ann), path=path) == ["token_expired", None]
-    assert len(queries) == 1
+    assert len(queries) == 2  # one for the list, and one for the run
     assert reason(part, "add") == "token_expired"
 
 

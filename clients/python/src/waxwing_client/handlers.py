@@ -19,14 +19,17 @@ import binascii
 import hmac
 import logging
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from inspect import isawaitable
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from ._app import COPY, VARIABLE, find_app
+from ._jobs import error_text
 from ._json import DEPTH_MAX, dumps, loads_flat, names_of, objects_of, utf8
 from ._pattern import matches
+from ._runs import Run, marked
 from ._tenant import in_tenant
 from ._trace import in_trace
 from .errors import SettingError, WaxwingError
@@ -41,6 +44,8 @@ Effect = dict[str, Any]
 _AGE_SECONDS_MAX = 300.0
 #: Nodes refuse a longer response.
 _RESPONSE_BYTES_MAX = 1 << 20
+#: After this many bytes of answers, each further run of a request answers only its first event.
+_RUNS_BYTES_MAX = _RESPONSE_BYTES_MAX // 2
 _OCCUPANCY = ("occupied", "vacated", "member_added", "member_removed")
 _UNREADABLE = f"the payload has more than {DEPTH_MAX} levels, or a number with too many digits"
 
@@ -215,16 +220,45 @@ class Request:
     unreadable: tuple[int, ...] = ()
     #: The places and the answers of unreadable calls and of probes.
     _answered: tuple[tuple[int, Answer], ...] = ()
+    #: The probes that carry a run, by their places.
+    _runs: Mapping[int, Run] = field(default_factory=dict, compare=False)
 
     def answer(self, answers: Sequence[Answer]) -> bytes:
         """Return the body of the response, which has the status 200."""
+        return self._body(answers, takes_runs=False)
+
+    def _events(self) -> Iterator[tuple[Run, Call]]:
+        """Yield the calls of all runs. Pass each answer to `Run.add` before the next call."""
+        room = _RUNS_BYTES_MAX
+        for run in self._runs.values():
+            with suppress(KeyError, TypeError, ValueError):  # A run ends before an unreadable call.
+                for row in run.rows(room):
+                    yield run, _call(row)
+            room -= run.size
+
+    def _body(self, answers: Sequence[Answer], *, takes_runs: bool) -> bytes:
         bodies = [answer or {} for answer in answers]
-        for index, answer in self._answered:
-            bodies.insert(index, answer or {})
+        for index, (call, answer) in enumerate(zip(self.calls, bodies, strict=False)):
+            if _is_stored(call) and isinstance(answer, Mapping):
+                bodies[index] = marked(answer, takes_runs)
+        for index, known in self._answered:
+            bodies.insert(index, self._runs[index].answer() if index in self._runs else known or {})
         body = utf8(dumps(bodies if self.is_list else bodies[0]))
         if self.is_list and len(body) > _RESPONSE_BYTES_MAX:
             return utf8(dumps(_drop_records(bodies, len(body) - _RESPONSE_BYTES_MAX)))
         return body
+
+
+def _is_stored(call: Call) -> bool:
+    return call.version is not None and call.type != "join"
+
+
+def _failure(call: Call, error: Exception, logger: str = "waxwing_client") -> dict[str, Any]:
+    """Log an exception, and return an answer that fails no other call of the request."""
+    logging.getLogger(logger).error("%s (%.200r) failed", call.id, call.topic, exc_info=error)
+    if not _is_stored(call):
+        return {"status": "error", "response": {"reason": "handler_failed"}, "retry": True}
+    return {"status": "failed", "error": error_text(f"{type(error).__name__}: {error}")}
 
 
 def _drop_records(answers: Sequence[Mapping[str, Any]], excess: int) -> list[dict[str, Any]]:
@@ -258,6 +292,7 @@ def read(secret: str | None, headers: Mapping[str, str], body: bytes) -> Request
     )
     is_list = body.lstrip().startswith(b"[")
     calls, unreadable, answered = [], [], list[tuple[int, Answer]]()
+    runs = {}
     # The calls of a list come from different pages, so one payload must not fail the others.
     for index, text in enumerate(objects_of(body) if is_list else [body]):
         try:
@@ -268,13 +303,17 @@ def read(secret: str | None, headers: Mapping[str, str], body: bytes) -> Request
             continue
         if row.get("type") == "probe":
             answered.append((index, None))
+            with suppress(KeyError, TypeError, ValueError):
+                runs[index] = Run(row)
         else:
             calls.append(_call(row))
-    return Request(calls, is_list, tuple(unreadable), tuple(answered))
+    return Request(calls, is_list, tuple(unreadable), tuple(answered), runs)
 
 
 def _answer_unreadable(names: set[bytes]) -> Answer:
     """Refuse a call, unless the refusal would end a stored event for which no page waits."""
+    if b"run" in names:
+        return None
     if b"version" in names and b"client" not in names:
         return {"status": "failed", "error": f"the state or {_UNREADABLE}; use simpler values"}
     return refuse("bad_payload", _UNREADABLE)
@@ -287,6 +326,9 @@ def respond(
 
     If `function` raises an error, let your framework answer with the status 500. The node then
     repeats a leave or an occupancy call, and a page tries again.
+
+    One request can carry several events of a topic with state. `function` receives one after the
+    other, and an error then fails only its own event.
     """
     try:
         request = read(secret, headers, body)
@@ -298,7 +340,13 @@ def respond(
     for call in request.calls:
         with in_trace(call.traceparent), in_tenant(call.namespace):
             answers.append(function(call))
-    return 200, request.answer(answers)
+    for run, call in request._events():
+        with in_trace(call.traceparent), in_tenant(call.namespace):
+            try:
+                run.add(function(call))
+            except Exception as error:
+                run.add(_failure(call, error))
+    return 200, request._body(answers, takes_runs=True)
 
 
 def accept(*effects: Effect, **response: Any) -> Answer:

@@ -6,7 +6,6 @@ state and all effects.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta, timezone
 from inspect import Parameter, iscoroutinefunction, signature
@@ -14,17 +13,16 @@ from typing import Any, ClassVar, TypeVar, get_origin, get_type_hints
 
 from . import handlers
 from ._convert import convert, plain
-from ._jobs import error_text, event_row, job_row
+from ._jobs import event_row, job_row
 from ._own_topic import running
 from ._pattern import matches
 from ._tenant import in_tenant
 from .errors import WaxwingError
-from .handlers import Call, Effect
+from .handlers import Call, Effect, _failure
 from .model import Identifier
 
 _Method = TypeVar("_Method", bound=Callable[..., Any])
 
-_log = logging.getLogger("waxwing_client")
 #: The classes with a pattern, by their paths.
 _classes: dict[str, type[StateTopic]] = {}
 
@@ -188,7 +186,6 @@ class StateTopic:
         except Refused as error:
             return _refusal(error)
         except Exception as error:
-            _log.exception("%s (%.200r) failed", call.id, call.topic)
             return _failure(call, error)
 
 
@@ -201,13 +198,6 @@ def _find(topic: str) -> type[StateTopic] | None:
 
 def _refusal(error: Refused) -> dict[str, Any]:
     return {"status": "error", "response": {"reason": error.code, "message": str(error)}}
-
-
-def _failure(call: Call, error: Exception) -> dict[str, Any]:
-    """Return the answer after an exception. It fails no other call of the request."""
-    if call.type == "join" or call.version is None:
-        return {"status": "error", "response": {"reason": "handler_failed"}, "retry": True}
-    return {"status": "failed", "error": error_text(f"{type(error).__name__}: {error}")}
 
 
 def _run(cls: type[StateTopic], call: Call) -> dict[str, Any]:

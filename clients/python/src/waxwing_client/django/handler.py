@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Awaitable, Callable
-from contextlib import ExitStack
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import wraps
 from inspect import isawaitable, iscoroutinefunction
@@ -21,13 +21,13 @@ from .._tenant import in_tenant
 from .._trace import in_trace
 from ..errors import SettingError, WaxwingError
 from ..handlers import Answer, Call, Request, Routes, read, refuse
-from ._accounts import OUTDATED, find_outdated, without_key
+from ._accounts import OUTDATED, find_outdated, key_of, without_key
 from ._calls import answer as answer_live
 from ._tenant import in_tenant_with_hooks
 from .client import setting
 from .jobs import answer as answer_job
 from .topics import answer as answer_topic
-from .topics import has_class
+from .topics import has_class, report
 
 View = Callable[[HttpRequest], Any]
 
@@ -55,14 +55,20 @@ def handler(
                 return request
             own = sync_to_async(_own)
 
-            async def answer(it: Call) -> Any:
+            admit = await sync_to_async(_check_accounts)(request)
+
+            async def answer(call: Call) -> Any:
+                if not (it := admit(call)):
+                    return OUTDATED
                 with in_trace(it.traceparent), in_tenant(it.namespace):
                     return await (own(it, request, http_request) if _is_own(it) else function(it))
 
-            answers = [
-                await answer(it) if it else OUTDATED
-                for it in await sync_to_async(_check_accounts)(request.calls)
-            ]
+            answers = [await answer(it) for it in request.calls]
+            for run, it in request._events():
+                try:
+                    run.add(await answer(it))
+                except Exception as error:
+                    run.add(await sync_to_async(report)(it, error, http_request))
             return _respond(request, answers)
 
         return _exempt(asynchronous)
@@ -73,16 +79,26 @@ def handler(
         if isinstance(request, HttpResponse):
             return request
 
-        def answer(it: Call) -> Answer:
+        def answer(call: Call) -> Answer:
+            if not (it := admit(call)):
+                return OUTDATED
             with in_trace(it.traceparent), in_tenant_with_hooks(it.namespace):
                 return _own(it, request, http_request) if _is_own(it) else _finish(function(it))
 
-        with ExitStack() as stack:
-            if any(it.type != "job" for it in request.calls):
-                for alias, database in connections.settings.items():
-                    if database["ATOMIC_REQUESTS"] and alias not in set(non_atomic):
-                        stack.enter_context(transaction.atomic(alias))
-            answers = [answer(it) if it else OUTDATED for it in _check_accounts(request.calls)]
+        aliases = []
+        if request._runs or any(it.type != "job" for it in request.calls):
+            atomic = (alias for alias, it in connections.settings.items() if it["ATOMIC_REQUESTS"])
+            aliases = [alias for alias in atomic if alias not in set(non_atomic)]
+        with _atomic(aliases):
+            admit = _check_accounts(request)
+            answers = [answer(it) for it in request.calls]
+            for run, it in request._events():
+                try:
+                    # A failed event undoes only its own writes. A class has its own savepoint.
+                    with _atomic([] if aliases and has_class(it) else aliases):
+                        run.add(answer(it))
+                except Exception as error:
+                    run.add(report(it, error, http_request))
             return _respond(request, answers)
 
     non_atomic = _AllAliases(getattr(function, "_non_atomic_requests", ()))
@@ -100,16 +116,33 @@ class _AllAliases(set[str]):
         return True
 
 
-def _check_accounts(calls: list[Call]) -> list[Call | None]:
-    """Return the calls for the application, with None in place of each outdated one."""
-    outdated = find_outdated([(it.user, it.info) for it in calls])
-    for at in outdated:  # The page of a stored event may be closed, and read no reply.
-        text = "%s is refused: the account of %.200r is renamed or deleted"
-        logging.getLogger("waxwing_client").warning(text, calls[at].id, calls[at].user)
-    return [
-        None if at in outdated else replace(it, info=without_key(it.info))
-        for at, it in enumerate(calls)
+@contextmanager
+def _atomic(aliases: list[str]) -> Iterator[None]:
+    with ExitStack() as stack:
+        for alias in aliases:
+            stack.enter_context(transaction.atomic(alias))
+        yield
+
+
+def _check_accounts(request: Request) -> Callable[[Call], Call | None]:
+    """Query all accounts. The result returns a call for the application, or None if outdated."""
+    users = [(it.user, it.info) for it in request.calls]
+    users += [
+        (it.get("user"), it.get("info")) for run in request._runs.values() for it in run.events
     ]
+    outdated = {(users[at][0], key_of(users[at][1])) for at in find_outdated(users)}
+
+    def admit(call: Call) -> Call | None:
+        if (key := key_of(call.info)) is None:
+            return call
+        if (call.user, key) not in outdated:
+            return replace(call, info=without_key(call.info))
+        # The page of a stored event may be closed, and read no reply.
+        text = "%s is refused: the account of %.200r is renamed or deleted"
+        logging.getLogger("waxwing_client").warning(text, call.id, call.user)
+        return None
+
+    return admit
 
 
 def _is_own(call: Call) -> bool:
@@ -164,4 +197,4 @@ def _read(request: HttpRequest) -> Request | HttpResponse:
 
 
 def _respond(request: Request, answers: list[Answer]) -> HttpResponse:
-    return HttpResponse(request.answer(answers), "application/json")
+    return HttpResponse(request._body(answers, takes_runs=True), "application/json")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from functools import cache, partial
 
 from django.core.signals import got_request_exception
@@ -15,9 +14,9 @@ from .._jobs import event_row
 from .._pattern import matches
 from .._sql import encode_json
 from .._tenant import tenant_of
-from ..handlers import Answer, Call
+from ..handlers import Answer, Call, _failure
 from ..model import Identifier
-from ..state import _classes, _failure, _find, _run
+from ..state import _classes, _find, _run
 from ._calls import answer_or_refuse
 from ._sql import select, uses_sql
 from .client import client
@@ -68,9 +67,13 @@ def answer(call: Call, request: HttpRequest) -> Answer:
         assert cls is not None
         return answer_or_refuse(partial(_run, cls, call))
     except Exception as error:
-        got_request_exception.send(sender=None, request=request)
-        logging.getLogger("django.request").exception("%s (%.200r) failed", call.id, call.topic)
-        return _failure(call, error)
+        return report(call, error, request)
+
+
+def report(call: Call, error: Exception, request: HttpRequest) -> Answer:
+    """Report the exception that is being handled as Django does, and return the call's answer."""
+    got_request_exception.send(sender=None, request=request)
+    return _failure(call, error, "django.request")
 
 
 @cache
