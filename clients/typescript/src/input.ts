@@ -1,6 +1,7 @@
 // Checks of what an application passes to the clients. A node ends a connection on which it receives
 // an invalid text or too large a frame, so the clients send neither.
 import { WaxwingError } from './errors.js';
+import { stringify } from './json.js';
 
 /** The default of `limits.frame`. It applies until the node reports its limit. */
 export const FRAME_MAX = 4 << 20;
@@ -36,7 +37,7 @@ export function brief(name: string): string {
 export function toJson(value: unknown): string {
   let why = `it is of the type ${typeof value}`;
   try {
-    const text = JSON.stringify(value) as string | undefined;
+    const text = stringify(value);
     if (text !== undefined) return text;
   } catch (error) {
     why = reasonOf(error).split('\n')[0]!;

@@ -1,6 +1,7 @@
 // Jobs: their options, their calls and their answers.
 import { WaxwingError } from './errors.js';
 import { checkNames, reasonOf, toJson, wellFormed } from './input.js';
+import { parseJson } from './json.js';
 import { encode, type Json } from './model.js';
 import { inTrace } from './trace.js';
 
@@ -200,7 +201,7 @@ export function answerOf(returned: unknown): JobAnswer {
       : status === 'later'
         ? { status, after }
         : { status: 'done', result: storableResult(result.result), effects };
-  return JSON.parse(toStorable(answer)) as JobAnswer;
+  return parseJson(toStorable(answer)) as JobAnswer;
 }
 
 function effectRow(effect: JobEffect): object {

@@ -1,9 +1,11 @@
 import { bytesOf, toJson } from './input.js';
+import { parseJson } from './json.js';
 
 /** What `publish` accepts: text, bytes, or anything that JSON can hold. */
 export type Data = string | Uint8Array | Json;
+/** A `bigint` is written as its digits. An integer arrives as one if a number would change its digits. */
 export type Json =
-  null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json | undefined };
+  null | boolean | number | bigint | string | readonly Json[] | { readonly [name: string]: Json | undefined };
 
 /** What the node knows about a message that it has published. */
 export interface Published {
@@ -40,7 +42,7 @@ export class Message {
 
   /** The parsed data, which must be JSON. */
   json(): unknown {
-    return JSON.parse(this.text);
+    return parseJson(this.text);
   }
 }
 
@@ -101,7 +103,7 @@ export function decode(data: Uint8Array): unknown {
     return data;
   }
   try {
-    return JSON.parse(text) as unknown;
+    return parseJson(text);
   } catch {
     return text;
   }

@@ -2,6 +2,7 @@ import { findApp, SET_APP } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { toJson } from '../input.js';
 import { withoutRecord, type JobAnswer } from '../jobs.js';
+import { parseJson } from '../json.js';
 import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
 import type { StateAnswer, StateCall } from '../state.js';
@@ -115,7 +116,7 @@ export async function respond(
 ): Promise<{ status: number; json: string }> {
   const fault = findFault(key, header, body);
   if (fault) return { status: 401, json: toJson({ error: fault }) };
-  const value = JSON.parse(new TextDecoder().decode(body)) as Row | Row[];
+  const value = parseJson(new TextDecoder().decode(body)) as Row | Row[];
   const decideRow = ({ data, ...call }: Row) => {
     const decoded = data === undefined ? call : { ...call, payload: runtime.fromBase64(data) };
     return inTrace(call.traceparent, () => decide(decoded));
@@ -141,7 +142,7 @@ function trimRecords(answers: string[]): void {
   if (excess > 0) console.warn("waxwing: answers exceed 1 MiB, so some results are not kept; lower the queue's `calls`");
   for (const [at, json] of [...answers.entries()].sort((a, b) => b[1].length - a[1].length)) {
     if (excess <= 0) return;
-    answers[at] = toJson(withoutRecord(JSON.parse(json) as JobAnswer));
+    answers[at] = toJson(withoutRecord(parseJson(json) as JobAnswer));
     excess -= encode(json).length - encode(answers[at]).length;
   }
 }

@@ -1,5 +1,6 @@
 import { isOtherAuthority, KEY_STEP, OTHER_AUTHORITY } from '../app.js';
 import { WaxwingError } from '../errors.js';
+import { parseJson } from '../json.js';
 import type { Reply } from '../node/pinned.js';
 
 interface Finding {
@@ -74,7 +75,7 @@ export function isTemporary(error: unknown): boolean {
 
 function parseObject(body: string): Record<string, unknown> | undefined {
   try {
-    const value: unknown = JSON.parse(body);
+    const value = parseJson(body);
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined;
   } catch {
     return undefined;

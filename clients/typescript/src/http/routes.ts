@@ -4,6 +4,7 @@ import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { answerOf, toStorable, type JobAnswer, type JobCall, type RunJob, type RunningJob } from '../jobs.js';
+import { parseJson } from '../json.js';
 import type { Json } from '../model.js';
 import { refuse, type Answer, type Call, type Decide, type MemberCall, type OccupancyCall } from './calls.js';
 
@@ -99,7 +100,7 @@ export class Routes {
     payload: Json = {},
     options: Partial<RunningJob> = {},
   ): Promise<JobAnswer & { progress: Json[] }> {
-    const stored = (value: Json) => JSON.parse(toStorable(value)) as Json;
+    const stored = (value: Json) => parseJson(toStorable(value)) as Json;
     const progress: Json[] = [];
     const job: RunningJob = {
       type: 'job', id: 'job_0', time: Date.now(), namespace: 'default', queue, kind, group: '', attempt: 1,

@@ -2,6 +2,7 @@
 // Invariant: the function receives the same call in a run as it would alone.
 import { toJson } from '../input.js';
 import { errorText } from '../jobs.js';
+import { parseJson } from '../json.js';
 import { runtime } from '../runtime.js';
 
 export interface Run {
@@ -39,7 +40,7 @@ export async function answerRun(
   let [state, bytes] = [toJson(first ?? null), 0];
   let latest: { at: number; text: string; bytes: number } | undefined;
   for (const event of events) {
-    const call = { ...event, ...shared, topic, version, state: answers.length ? (JSON.parse(state) as unknown) : first };
+    const call = { ...event, ...shared, topic, version, state: answers.length ? parseJson(state) : first };
     const parts = await partsOf(() => decide(call));
     const at = answers.push(withState(parts)) - 1;
     if (!parts.isValid) break;
@@ -75,7 +76,7 @@ async function partsOf(decide: () => unknown): Promise<Parts> {
 /** `runs` tells the node that this process accepts runs. */
 function split(given: object): Parts {
   const hasToJson = typeof (given as { toJSON?: unknown }).toJSON === 'function';
-  const answer = hasToJson ? (JSON.parse(toJson(given)) as unknown) : given;
+  const answer = hasToJson ? parseJson(toJson(given)) : given;
   if (!answer || typeof answer !== 'object' || Array.isArray(answer)) return { text: toJson(answer), isValid: false };
   const { state, ...others }: Record<string, unknown> = { ...answer, changed: undefined, runs: true };
   // The wrapper is empty for each value that JSON leaves out, such as a function.

@@ -4,6 +4,8 @@ import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { refuse, type Effect } from '../http/calls.js';
 import { toJson, wellFormed } from '../input.js';
+import { toStorable } from '../jobs.js';
+import { parseJson } from '../json.js';
 import type { Json } from '../model.js';
 import { checkOptions } from '../options.js';
 import { isHtml } from './html.js';
@@ -225,8 +227,7 @@ export function checkTopic(name: string, topic: unknown): string {
 
 /** A value as it returns from a node, so that the first HTML and later renders are the same. */
 export function copy<Result = Values>(value: object): Result {
-  const repair = (_: string, it: unknown) => (typeof it === 'string' ? wellFormed(it) : it);
-  return JSON.parse(toJson(value), repair) as Result;
+  return parseJson(toStorable(value)) as Result;
 }
 
 /** Leaves out nested objects, which some parsers of queries create. */
@@ -237,7 +238,7 @@ export function toParams(fields: LiveFields): URLSearchParams {
   const params = new URLSearchParams();
   for (const [name, values] of Object.entries(fields)) {
     for (const value of [values].flat()) {
-      if (/^(string|number|boolean)$/.test(typeof value)) params.append(name, String(value));
+      if (/^(string|number|bigint|boolean)$/.test(typeof value)) params.append(name, String(value));
     }
   }
   return params;

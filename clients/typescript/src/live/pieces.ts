@@ -9,6 +9,7 @@ import { http, type Http, type TenantOptions } from '../http/http.js';
 import type { Routes } from '../http/routes.js';
 import { brief, reasonOf, wellFormed } from '../input.js';
 import { toStorable, type JobOptions } from '../jobs.js';
+import { parseJson } from '../json.js';
 import { encode, type Json } from '../model.js';
 import { checkOptions } from '../options.js';
 import { runtime } from '../runtime.js';
@@ -242,7 +243,7 @@ export async function startWork(
       throw new WaxwingError('busy', text, 'try again later, or set database.url to get a queue');
     }
     const job = { namespace: 'default', ...place, id: `job_local_${++localJobs}`, time: Date.now(), queue, kind };
-    const stored = JSON.parse(toStorable(payload)) as Json;
+    const stored = parseJson(toStorable(payload)) as Json;
     runningJobs += 1;
     const ended = routes.runLocalJob({ ...job, type: 'job', attempt: 1, payload: stored }, namespace);
     void ended.finally(() => (runningJobs -= 1));

@@ -2,13 +2,16 @@
 // Invariant: the child starts a job, or the supervisor recalls it, but never both.
 import { Attempt, type SendProgress, type StopCode } from '../attempt.js';
 import type { Routes } from '../http/routes.js';
+import { toJson } from '../input.js';
 import type { JobAnswer, JobCall } from '../jobs.js';
+import { parseJson } from '../json.js';
 import { startThread } from './thread.js';
 
 export type Order = { number: number; call: JobCall } | { number: number; code: StopCode; text: string };
-/** A report without answers shows that the event loop runs. */
+export type Answers = [number: number, answer: JobAnswer][];
+/** A report without answers shows that the event loop runs. Orders and answers travel as text, which keeps a `bigint`. */
 export interface Report {
-  waxwingAnswers: [number: number, answer: JobAnswer][];
+  waxwingAnswers: string;
   firstUnstarted: number;
 }
 
@@ -37,12 +40,12 @@ export async function runChild(routes: Routes, sendProgress: SendProgress): Prom
   // systemd signals all processes of a service, but the supervisor decides when jobs stop.
   for (const name of SIGNALS) process.on(name, () => {});
   const jobs = new Map<number, Attempt>();
-  const answers: Report['waxwingAnswers'] = [];
+  const answers: Answers = [];
   let [sent, lastKind] = [0, ''];
 
   const report = () => {
     sent = performance.now();
-    process.send!({ waxwingAnswers: answers.splice(0), firstUnstarted: Number(Atomics.load(next, 0)) }, () => {});
+    process.send!({ waxwingAnswers: toJson(answers.splice(0)), firstUnstarted: Number(Atomics.load(next, 0)) }, () => {});
   };
   const flush = () => answers.length > 0 && report();
   const run = async (number: number, job: Attempt & JobCall) => {
@@ -60,10 +63,10 @@ export async function runChild(routes: Routes, sendProgress: SendProgress): Prom
   const beat = setInterval(report, BEAT_MS);
   report();
   await new Promise<void>((resolve) => {
-    process.on('message', (orders: Order[] | 'end') => {
+    process.on('message', (orders: string) => {
       if (orders === 'end') return resolve();
       sent = performance.now();
-      for (const order of orders) {
+      for (const order of parseJson(orders) as Order[]) {
         if ('call' in order) {
           const job = Attempt.of(order.call, sendProgress);
           jobs.set(order.number, job);

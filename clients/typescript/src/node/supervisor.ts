@@ -8,9 +8,11 @@ import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StopCode } from '../attempt.js';
 import { WaxwingError } from '../errors.js';
+import { reasonOf, toJson } from '../input.js';
 import type { JobAnswer, JobCall } from '../jobs.js';
+import { parseJson } from '../json.js';
 import type { WorkSettings } from '../work.js';
-import { CHILD_VARIABLE, WATCHDOG_FD, type Order, type Report } from './child.js';
+import { CHILD_VARIABLE, WATCHDOG_FD, type Answers, type Order, type Report } from './child.js';
 
 interface Task {
   call: JobCall;
@@ -39,7 +41,8 @@ class Child {
   readonly process: ChildProcess;
   readonly watchdog?: Duplex;
   readonly tasks = new Map<number, Task>();
-  readonly orders: Order[] = [];
+  /** As JSON. */
+  readonly orders: string[] = [];
   nextNumber = 0;
   /** The jobs below this number have started, or were recalled. */
   recalled = 0;
@@ -76,6 +79,16 @@ class Child {
     return !other || !(task.isAlone || other.isAlone);
   }
 
+  add(task: Task, now: number): void {
+    try {
+      this.orders.push(toJson({ number: this.nextNumber, call: task.call } satisfies Order));
+    } catch (error) {
+      return task.resolve({ status: 'error', error: reasonOf(error) });
+    }
+    task.started = this.lastBusy = now;
+    this.tasks.set(this.nextNumber++, task);
+  }
+
   ask(question: 'recall' | 'size'): void {
     if (this.question) return;
     this.question = question;
@@ -83,7 +96,7 @@ class Child {
   }
 
   /** A failure means that the child has died, which its own event reports. */
-  send(message: Order[] | 'end'): void {
+  send(message: string): void {
     this.process.send(message, () => {});
   }
 
@@ -143,7 +156,7 @@ export class Supervisor {
       for (const [number, task] of child.tasks) {
         if (task.call !== call || task.stop) continue;
         task.stop = { at: performance.now(), answer: code === 'timeout' ? { status: 'error', error: text } : HAND_BACK };
-        child.send([{ number, code, text }]);
+        child.send(toJson([{ number, code, text } satisfies Order]));
       }
     }
   }
@@ -231,13 +244,10 @@ export class Supervisor {
       for (const child of this.children) {
         if (child.accepts(task, now) && left-- > 0 && (!best || child.tasks.size < best.tasks.size)) best = child;
       }
-      if (best) {
-        task.started = best.lastBusy = now;
-        best.tasks.set(best.nextNumber, task);
-        best.orders.push({ number: best.nextNumber++, call: task.call });
-      } else this.waiting.push(task);
+      if (best) best.add(task, now);
+      else this.waiting.push(task);
     }
-    for (const child of this.children) if (child.orders.length > 0) child.send(child.orders.splice(0));
+    for (const child of this.children) if (child.orders.length > 0) child.send(`[${child.orders.splice(0).join()}]`);
     return this.waiting.length - repeats;
   }
 
@@ -275,7 +285,7 @@ export class Supervisor {
       const task = child.tasks.get(number);
       if (task) task.started = child.lastReport;
     }
-    for (const [number, answer] of waxwingAnswers) {
+    for (const [number, answer] of parseJson(waxwingAnswers) as Answers) {
       const task = child.tasks.get(number);
       child.tasks.delete(number);
       task?.resolve(task.stop?.answer ?? answer);

@@ -1,8 +1,9 @@
 // Answers the calls for a topic with state. The handler and tests both use this code.
 import { WaxwingError } from '../errors.js';
 import { refuse } from '../http/calls.js';
-import { checkNames } from '../input.js';
-import { jobRow, SECONDS_MAX, toStorable } from '../jobs.js';
+import { checkNames, toJson } from '../input.js';
+import { jobRow, SECONDS_MAX } from '../jobs.js';
+import { withDigits } from '../json.js';
 import { copy, isObject, isRefusal, returnsState, type Values } from '../live/answers.js';
 import type { Json } from '../model.js';
 import { eventRow, type StateAnswer, type StateCall, type StateEffect } from '../state.js';
@@ -47,7 +48,7 @@ export async function answerState(
   };
   if (call.state === null) stateText(definition.state, fail, warn);
   const state = copy({ ...definition.state, ...(call.state as Values | null) });
-  const before = JSON.stringify(state);
+  const before = toJson(state);
   const answer: StateAnswer = {};
   const context = contextOf(definition, call, state, answer, fail);
   const result = await runBlocking(call, () => run(context));
@@ -60,7 +61,7 @@ export async function answerState(
   if (type === 'join' && ('state' in answer || answer.effects?.some((it) => !isForPages(it)))) {
     fail('can only publish, push and reply', 'change the state in an event');
   }
-  return JSON.parse(toStorable(answer)) as StateAnswer;
+  return copy<StateAnswer>(answer);
 }
 
 type Fail = (text: string, hint: string) => never;
@@ -73,7 +74,7 @@ export function stateText(
 ): string {
   return JSON.stringify(state, function (this: Record<string, unknown>, name, value: unknown) {
     const isLost =
-      ['function', 'bigint'].includes(typeof value) ||
+      typeof value === 'function' ||
       (typeof value === 'number' && !Number.isFinite(value)) ||
       [Set, Map, Promise].some((it) => value instanceof it);
     const hint = 'use finite numbers, lists and plain objects, and await promises';
@@ -84,7 +85,7 @@ export function stateText(
       const kind = (Object.getPrototypeOf(given) as object | null)?.constructor?.name;
       if (kind && kind !== 'Object' && kind !== 'Array') warn?.(name, kind);
     }
-    return value;
+    return withDigits(value);
   });
 }
 

@@ -58,7 +58,7 @@ test('large results fit into one answer', async (t) => {
 
 test('unknown kind and invalid effect are failed attempts', async (t) => {
   t.mock.method(console, 'error', () => {});
-  const routes = new Routes().job('mail', 'big', () => ({ effects: [{ type: 'publish', payload: 1n }] }));
+  const routes = new Routes().job('mail', 'big', () => ({ effects: [{ type: 'publish', payload: globalThis }] }));
   const answers = await send(handler(SECRET, routes), [call('other'), { ...call('big'), queue: 'q' }, call('big')]);
   assert.deepEqual(answers.map(({ status }) => status), ['error', 'error', 'error']);
   assert.match(answers[0].error, /add routes.job\('mail', 'other'/);

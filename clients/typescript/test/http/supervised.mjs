@@ -12,6 +12,7 @@ const block = (file) => {
 };
 const jobs = {
   mail: ({ uid }) => ({ result: { uid } }),
+  next: ({ payload }) => ({ result: payload + 1n }),
   deep: () => ({ result: JSON.parse('['.repeat(200) + ']'.repeat(200)) }),
   binary: () => ({ result: { '\0': '\0\ud800' } }),
   fail: () => Promise.reject(new Error('outer', { cause: new Error('inner') })),

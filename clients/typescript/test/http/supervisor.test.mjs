@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import pg from 'pg';
 import { http } from 'waxwing-client';
 import { startApp, startPostgres, until } from '../nodes.mjs';
 
@@ -144,4 +145,20 @@ test('known kinds leave records in their namespace', async (t) => {
   const { uid, result, worker } = await ended((await ended(ids[2], tenant)).result, tenant);
   assert.deepEqual([result, worker.split(':').at(-1)], [{ uid }, `${child.pid}`]);
   assert.equal((await waxwing.job(ids[0], tenant)).status, 'ready');
+});
+
+test('job keeps the digits of a 64-bit id', async (t) => {
+  const { queue } = await start(t, []);
+  const id = await waxwing.enqueue(queue, 'next', JSON.rawJSON(`${2n ** 60n + 1n}`));
+  await until('the job ends', async () => /done|failed/.test((await waxwing.job(id)).status));
+  assert.equal((await waxwing.job(id)).result, 2n ** 60n + 2n);
+});
+
+test('payload that JSON cannot hold fails alone', async (t) => {
+  const { queue } = await start(t, []);
+  const payload = `${'['.repeat(5000)}${2n ** 60n}${']'.repeat(5000)}`;
+  const pool = new pg.Pool({ connectionString: database.url });
+  const { rows: [{ id }] } = await pool.query("SELECT waxwing.enqueue($1, 'mail', $2) AS id", [queue, payload]);
+  await pool.end();
+  await until('the job fails', async () => /JSON can't hold/.test((await waxwing.job(id)).error), 20);
 });

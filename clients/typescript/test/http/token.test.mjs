@@ -59,7 +59,7 @@ test('invalid options are refused', () => {
     [{ secret: undefined }, /needs the secret/],
     [{ secret: rsa }, /no Ed25519 key/],
     [{ secret: '-----BEGIN' }, /can't be read/],
-    [{ secret: 's'.repeat(32), info: 1n }, /JSON can't hold/],
+    [{ secret: 's'.repeat(32), info: globalThis }, /JSON can't hold/],
     [{ secret: 's'.repeat(32), expires: '1h' }, /number of seconds/],
     [{ secret: 's'.repeat(32), info: 'x'.repeat(9000) }, /at most 8192/],
   ]) {
@@ -137,7 +137,7 @@ test('handlers refuse a request of more than 64 MiB', async (t) => {
 
 test('failed call of a list is refused alone', async (t) => {
   const logged = t.mock.method(console, 'error', () => {});
-  const handle = handler(SECRET, ({ payload }) => ({ response: { id: payload.big ? 1n : payload.id } }));
+  const handle = handler(SECRET, ({ payload }) => ({ response: { id: payload.big ? globalThis : payload.id } }));
   const send = (calls) => handle(new Request('http://127.0.0.1/waxwing', signed(calls)));
   const [good, throws, invalid] = [{ id: 1 }, null, { big: true }].map((payload) => ({ type: 'event', payload }));
   const answers = await (await send([throws, good, invalid])).json();

@@ -73,7 +73,6 @@ test('Node.js client refuses only the request', async (context) => {
     [() => client.publish(HUGE, ''), 'frame_too_large'],
     [() => client.publish('t', '', { event: text(20_000) }), 'headers_too_large'],
     [() => client.publish('t', '', { headers: { a: HUGE } }), 'frame_too_large'],
-    [() => client.publish('t', 1n), 'invalid'],
     [() => client.publish('t', circle), 'invalid'],
     [() => client.publish('t', () => {}), 'invalid'],
     [() => client.publish(HALF, ''), 'invalid'],
@@ -120,7 +119,7 @@ test('HTTP client refuses only the request', async () => {
     [() => http(usual.http[0], { namespace: 'a\nb' }), 'invalid'],
   ];
   await check(cases, () => waxwing.publish('t', 'x'));
-  const results = await waxwing.publishMany([1n, 'x', GIANT, HALF, LARGE].map((data) => ({ topic: 't', data })));
+  const results = await waxwing.publishMany([Symbol(), 'x', GIANT, HALF, LARGE].map((data) => ({ topic: 't', data })));
   assert.deepEqual(results.map(({ code }) => code), ['invalid', undefined, 'payload_too_large', undefined, 'payload_too_large']);
 });
 
