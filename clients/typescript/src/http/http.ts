@@ -253,6 +253,16 @@ export class Http {
     return this.requests.json(`/v1/jobs/${checkId(id)}`, 'status', { namespace: this.tenantOfJobs(namespace) });
   }
 
+  /**
+   * Deletes a job, and returns it. The signal of a running job aborts, and its result is ignored. A job
+   * that is done is an error with the code `conflict`, and an unknown job one with `not_found`.
+   */
+  async cancelJob(id: number | string, options: TenantOptions = {}): Promise<StoredJob> {
+    const { namespace } = checkOptions('cancelJob(id, options)', options, ['namespace']);
+    const request = { method: 'DELETE', namespace: this.tenantOfJobs(namespace) };
+    return this.requests.json(`/v1/jobs/${checkId(id)}`, 'status', request);
+  }
+
   /** Returns the counts of a batch. */
   async batch(id: number | string, options: TenantOptions = {}): Promise<Batch> {
     const { namespace } = checkOptions('batch(id, options)', options, ['namespace']);

@@ -7,8 +7,9 @@ import { Attempt, type SendProgress, type StopCode } from '../attempt.js';
 import { WaxwingError } from '../errors.js';
 import { Http } from '../http/http.js';
 import type { Routes } from '../http/routes.js';
-import { reasonOf } from '../input.js';
+import { reasonOf, toJson } from '../input.js';
 import { withoutRecord, type JobAnswer, type JobCall } from '../jobs.js';
+import { parseJson } from '../json.js';
 import { warnOnce } from '../options.js';
 import type { WorkSettings } from '../work.js';
 import { CHILD_VARIABLE, runChild, SIGNALS } from './child.js';
@@ -246,7 +247,7 @@ class Worker {
       if (status === 413 && results.length > 0) {
         const largest = results.reduce((a, b) => (b.result!.length > a.result!.length ? b : a));
         // A job that has done its work must not run again because of its record.
-        const bare = JSON.stringify(withoutRecord(JSON.parse(largest.result!) as JobAnswer));
+        const bare = toJson(withoutRecord(parseJson(largest.result!) as JobAnswer));
         const failure = { status: 'error', error: `the result is too large: ${reasonOf(error)}` } as const;
         largest.result = bare === largest.result ? resultOf(largest, failure) : bare;
       }
@@ -261,7 +262,9 @@ class Worker {
 
   private async pause(status: number, error: WaxwingError): Promise<void> {
     this.failures += 1;
-    if (!this.isAccepted && [400, 401, 403, 409].includes(status)) this.refusal = error;
+    // Nodes of 0.7.0 report a lock with the status and the code of a queue without `pull`.
+    const isLock = error.message.includes('an open transaction');
+    if (!this.isAccepted && !isLock && [400, 401, 403, 409].includes(status)) this.refusal = error;
     // One node that restarts is no news, and the next one gets the request at once.
     const rounds = this.failures - this.http.nodeCount;
     if (this.refusal || rounds < 0) return;
@@ -340,5 +343,5 @@ function staysAlone({ row, job, taken }: Held): boolean {
 }
 
 function resultOf({ row: { id, ticket } }: Held, answer: JobAnswer): string {
-  return JSON.stringify({ id, ticket, ...answer });
+  return toJson({ id, ticket, ...answer });
 }

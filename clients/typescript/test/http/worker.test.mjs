@@ -79,9 +79,9 @@ test('job learns of stop, cancellation and timeout', async (t) => {
   await stop();
   stop = start(t, 'long', run);
   await reaches('1,1000');
-  await database.waxwing(`job cancel ${id}`);
+  assert.equal((await waxwing.cancelJob(id)).status, 'running');
   await until('the job is cancelled', () => seen.length === 2);
-  await assert.rejects(waxwing.job(id), { code: 'not_found' });
+  for (const call of ['job', 'cancelJob']) await assert.rejects(waxwing[call](id), { code: 'not_found' });
   await stop();
   const slow = await waxwing.enqueue('long', 'wait');
   start(t, 'long', run, { timeout: 0.1 });
@@ -98,6 +98,7 @@ test('job ends in the grace period, with its last progress', async (t) => {
   }, { grace: 60 });
   await until('the job is done', async () => (await waxwing.job(id)).status === 'done');
   assert.equal((await waxwing.job(id)).progress, 3);
+  await assert.rejects(waxwing.cancelJob(id), { code: 'conflict' });
 });
 
 test('job without a route loses no attempt', async (t) => {
@@ -164,6 +165,21 @@ test('result survives an outage and a refused record', async (t) => {
   t.after(() => server.close().closeAllConnections());
   await until('the result arrives', () => results.length > 0);
   assert.deepEqual(results, [{ id: 1, ticket: 't', status: 'done' }]);
+});
+
+test('worker that starts during a lock tries again', async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  const error = { code: 'conflict', message: 'an open transaction holds this job, its key or its queue' };
+  const statuses = [409, 503];
+  let isWaiting = false;
+  const server = createServer(async (request, response) => {
+    isWaiting ||= (await json(request)).wait > 0;
+    if (statuses.length > 0) response.writeHead(statuses.shift()).end(JSON.stringify({ error }));
+    else response.end('{"jobs":[]}');
+  }).listen(0, '127.0.0.1');
+  start(t, 'q', () => {}, { app: await appOf(server) });
+  t.after(() => server.close().closeAllConnections());
+  await until('the worker waits for jobs', () => isWaiting);
 });
 
 test('long suspect frees its worker after a time', async (t) => {
