@@ -14,18 +14,27 @@ from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, is_typeddict
 from uuid import UUID
 
+from ._annotations import Undefined, unalias
 from ._json import dumps, loads
 
 _BOOLEANS = {"true": True, "on": True, "1": True, "false": False, "off": False, "0": False}
+#: The types whose values are the same after JSON.
+_SCALARS = (str, int, bool, NoneType)
 
 
 def convert(value: Any, kind: Any) -> Any:
     """Return the value as this type. Raise ValueError if it is none, and TypeError for the type."""
+    if type(value) is kind and kind in _SCALARS:
+        return value
+    kind = unalias(kind)
     origin, parameters = get_origin(kind) or kind, get_args(kind)
     if kind in (Any, object):
         return value
+    if isinstance(kind, Undefined):
+        hint = f"import {kind.__name__} outside of `if TYPE_CHECKING`"
+        raise TypeError(f"values are converted to their types, but one is not defined; {hint}")
     if origin in (Union, UnionType):
-        return _one_of(value, parameters)
+        return _one_of(value, _members(kind))
     if origin is Literal or (isinstance(origin, type) and issubclass(origin, Enum)):
         for choice in parameters or kind:
             plain = choice.value if isinstance(choice, Enum) else choice
@@ -53,7 +62,9 @@ def convert(value: Any, kind: Any) -> Any:
 
 def plain(value: Any) -> Any:
     """Return the value as it is after JSON."""
-    if _is_form(type(value)):
+    if type(value) in _SCALARS:
+        return value
+    if type(value) is not dict and _is_form(type(value)):
         return value._dump()
     if isinstance(value, Enum):
         return plain(value.value)
@@ -61,7 +72,7 @@ def plain(value: Any) -> Any:
         return {str(plain(name)): plain(it) for name, it in value.items()}
     if isinstance(value, (list, tuple)):
         return [plain(it) for it in value]
-    return value if type(value) in (str, int, bool) else loads(dumps(value))
+    return loads(dumps(value))
 
 
 def _is_form(kind: Any) -> bool:
@@ -73,11 +84,17 @@ def _is_form(kind: Any) -> bool:
 
 def takes_list(kind: Any) -> bool:
     """Whether the type is a list, or an optional one."""
-    kinds = get_args(kind) if get_origin(kind) in (Union, UnionType) else [kind]
-    return any((get_origin(it) or it) in (list, Sequence) for it in kinds)
+    return any((get_origin(it) or it) in (list, Sequence) for it in _members(kind))
 
 
-def _one_of(value: Any, kinds: tuple[Any, ...]) -> Any:
+def _members(kind: Any) -> list[Any]:
+    """Return the alternatives of a union, also those behind aliases, or else the one type."""
+    if get_origin(kind := unalias(kind)) not in (Union, UnionType):
+        return [kind]
+    return [member for it in get_args(kind) for member in _members(it)]
+
+
+def _one_of(value: Any, kinds: list[Any]) -> Any:
     if type(value) in kinds and type(value) in (str, int, bool):
         return value
     if value in (None, "") and NoneType in kinds:

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta, timezone
-from inspect import Parameter, iscoroutinefunction, signature
-from typing import Any, ClassVar, TypeVar, get_origin, get_type_hints
+from inspect import iscoroutinefunction
+from typing import Any, ClassVar, TypeVar
 
 from . import handlers
+from ._annotations import arguments_of, attributes_of, member_of
 from ._convert import convert, plain
 from ._jobs import event_row, job_row
 from ._own_topic import running
@@ -97,12 +98,13 @@ class StateTopic:
     effects: list[Effect]
 
     _pattern: ClassVar[str] = ""
+    _state_kinds: ClassVar[dict[str, Any]]
 
     def __init_subclass__(cls, pattern: str = "", **options: Any) -> None:
         super().__init_subclass__(**options)
         cls._pattern = pattern
         for name in dir(cls):
-            method = getattr(cls, name)
+            method = member_of(cls, name)
             marks = ("is_live_event", "is_backend_event", "is_timer")
             is_called = any(hasattr(method, it) for it in marks)
             if is_called and _is_reserved(name):
@@ -243,7 +245,7 @@ def _run(cls: type[StateTopic], call: Call) -> dict[str, Any]:
 def _method_name(cls: type[StateTopic], call: Call) -> str:
     if call.type in ("join", "leave"):
         return f"on_{call.type}"
-    method = getattr(cls, call.event, None)
+    method = member_of(cls, call.event)
     if call.type == "timer":
         if hasattr(method, "is_timer"):
             return call.event
@@ -260,13 +262,9 @@ def _method_name(cls: type[StateTopic], call: Call) -> str:
 
 def _arguments(method: Callable[..., Any], call: Call) -> dict[str, Any]:
     given = call.payload if isinstance(call.payload, dict) else {}
-    given, kinds, arguments = given | {"payload": call.payload}, get_type_hints(method), {}
-    for name, it in signature(method).parameters.items():
-        is_required = it.default is Parameter.empty
-        kind = kinds.get(name, Any if is_required or it.default is None else type(it.default))
+    given, arguments = given | {"payload": call.payload}, {}
+    for name, kind, is_required in arguments_of(method):
         try:
-            if it.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
-                continue
             if name in given:
                 arguments[name] = convert(given[name], kind)
             elif is_required:
@@ -286,18 +284,15 @@ def _is_reserved(name: str) -> bool:
 
 def _kinds(cls: type[StateTopic]) -> dict[str, Any]:
     """Return the names of the state, with their types."""
-    own = [it for it in cls.__mro__ if it is not StateTopic]
-    names = {name for it in own for name in getattr(it, "__annotations__", ())}
-    kinds = {
-        name: kind
-        for name, kind in get_type_hints(cls).items()
-        if name in names and name[0] != "_" and ClassVar not in (kind, get_origin(kind))
-    }
+    if "_state_kinds" in vars(cls):
+        return cls._state_kinds
+    kinds = attributes_of(cls, StateTopic)
     for name in kinds:
         if _is_reserved(name):
             raise TypeError(f"StateTopic uses the name {name}; rename it in {cls.__name__}")
         if not hasattr(cls, name):
             raise TypeError(f"{cls.__name__}.{name} has no default; write {name}: TYPE = VALUE")
+    cls._state_kinds = kinds
     return kinds
 
 

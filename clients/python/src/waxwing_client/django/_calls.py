@@ -8,14 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
-from inspect import Parameter, iscoroutinefunction, signature
-from typing import Any, get_type_hints
+from inspect import iscoroutinefunction
+from typing import Any
 
 from asgiref.sync import async_to_sync
 from django.core.exceptions import PermissionDenied
 from django.db import connections, transaction
 from django.http import Http404, QueryDict
 
+from .._annotations import arguments_of
 from .._convert import convert, plain, takes_list
 from .._json import dumps
 from ._accounts import without_key
@@ -219,12 +220,8 @@ def _visit(part: Live, query: QueryDict) -> None:
 
 def _invoke(method: Callable[..., Any], values: Mapping[str, Any], **special: Any) -> Any:
     """Call a method with the values that it names. No value can replace one of `special`."""
-    kinds, arguments = get_type_hints(method), {}
-    for name, it in signature(method).parameters.items():
-        if it.kind in (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD):
-            continue
-        is_required = it.default is Parameter.empty
-        kind = kinds.get(name, Any if is_required or it.default is None else type(it.default))
+    arguments = {}
+    for name, kind, is_required in arguments_of(method):
         if name in special and (name != "form" or special[name] is not None):
             arguments[name] = special[name]
         elif name in values and name not in special:

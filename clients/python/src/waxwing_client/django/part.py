@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 from functools import cache
-from inspect import signature
-from typing import Any, ClassVar, get_origin, get_type_hints
+from typing import Any, ClassVar
 
 from django.core.exceptions import ImproperlyConfigured
 from django.shortcuts import resolve_url
@@ -15,6 +14,7 @@ from django.utils.functional import Promise
 from django.utils.http import urlencode
 from django.utils.module_loading import autodiscover_modules
 
+from .._annotations import attributes_of, member_of, signature
 from ..state import Refused as Refused
 from ..state import event as event
 from ._context import PartContext
@@ -182,13 +182,7 @@ def annotations_of(cls: type[Live]) -> dict[str, Any]:
     """Return the types of the state and of the annotated args."""
     if "_kinds" in vars(cls):
         return cls._kinds
-    own = [it for it in cls.__mro__ if it is not Live]
-    names = {name for it in own for name in getattr(it, "__annotations__", ())} - _SETTINGS
-    kinds = {
-        name: kind
-        for name, kind in get_type_hints(cls).items()
-        if name in names and name[0] != "_" and ClassVar not in (kind, get_origin(kind))
-    }
+    kinds = {name: it for name, it in attributes_of(cls, Live).items() if name not in _SETTINGS}
     for name in [*kinds, *(it for it in dir(Live) if is_event(cls, it))]:
         if is_reserved(name):
             raise ImproperlyConfigured(f"Live uses the name {name}; rename it in {cls.__name__}")
@@ -198,7 +192,7 @@ def annotations_of(cls: type[Live]) -> dict[str, Any]:
 
 def is_event(cls: type[Live], name: str) -> bool:
     """Whether pages may call this method."""
-    return getattr(getattr(cls, name, None), "is_live_event", False) is True
+    return getattr(member_of(cls, name), "is_live_event", False) is True
 
 
 def find(name: str) -> type[Live] | None:

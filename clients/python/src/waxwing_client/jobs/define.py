@@ -9,10 +9,11 @@ from copy import copy
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import cache
-from inspect import isawaitable, signature
+from inspect import isawaitable
 from typing import Any, ClassVar, TypeVar
 from uuid import uuid4
 
+from .._annotations import signature
 from .._jobs import batch_number, job_number, job_row
 from .._sql import encode_json, select_in
 from .._tenant import tenant_of
