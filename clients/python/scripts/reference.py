@@ -68,7 +68,8 @@ def _items(path: Path) -> list[tuple[Path, Item]]:
     """Return the public functions and classes of a module, each with the file that defines it."""
     module = ast.parse(path.read_text())
     if path.name != "__init__.py":
-        return [(path, it) for it in module.body if isinstance(it, Item) and it.name[0] != "_"]
+        items = (it for it in module.body if isinstance(it, Item) and not _is_overload(it))
+        return [(path, it) for it in items if it.name[0] != "_"]
     [public] = (
         ast.literal_eval(it.value)
         for it in module.body
@@ -84,6 +85,10 @@ def _items(path: Path) -> list[tuple[Path, Item]]:
     ]
 
 
+def _is_overload(item: Item) -> bool:
+    return "overload" in map(ast.unparse, item.decorator_list)
+
+
 def _find(path: Path, name: str) -> tuple[Path, Item]:
     return next(found for found in _items(path) if found[1].name == name)
 
@@ -96,7 +101,7 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
         return
     methods: dict[str, Function] = {}
     for method in (it for it in item.body if isinstance(it, Function)):
-        if "overload" not in map(ast.unparse, method.decorator_list):
+        if not _is_overload(method):
             methods.setdefault(method.name, method)  # A property comes before its setter.
     fields = {}
     for field in (it for it in ast.walk(item) if isinstance(it, ast.AnnAssign | ast.Assign)):

@@ -44,6 +44,7 @@ from waxwing_client.django import (
 from waxwing_client.django.testing import LivePage
 from waxwing_client.errors import WaxwingError
 from waxwing_client.http import Http
+from waxwing_client.jobs import define
 from waxwing_client.testing import Fake
 
 
@@ -191,6 +192,19 @@ def test_options_and_arguments_are_separate(fake: Fake) -> None:
 def test_mistake_raises_before_the_commit(options: Any, arguments: Any, advice: str) -> None:
     with transaction.atomic(), pytest.raises((TypeError, ValueError), match=advice):
         remind.options(**options).enqueue(**arguments)
+
+
+@pytest.mark.parametrize("decorate", [job, define.job])
+def test_bare_decorator_has_the_defaults(decorate: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    def greet(user: int) -> int:
+        return user
+
+    monkeypatch.setattr(define, "registry", {})
+    bare = decorate(greet)
+    assert (type(bare), bare(user=1)) == (type(decorate()(greet)), 1)
+    assert list(define.registry) == [("default", "greet")]
+    with pytest.raises(TypeError, match='queue="mail"'):
+        decorate("mail")
 
 
 def test_ambiguous_function_is_refused() -> None:

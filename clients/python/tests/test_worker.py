@@ -9,7 +9,8 @@ import re
 import signal
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from importlib import import_module
 from pathlib import Path
@@ -20,6 +21,7 @@ from conftest import REPOSITORY, app_node, wait_for, waxwing
 from sqlalchemy import NullPool, create_engine, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
+from test_http_failures import server
 from test_jobs import MANAGE, SETTINGS
 from test_recipes import blocks, run
 
@@ -28,6 +30,8 @@ from waxwing_client.handlers import Call, Request
 from waxwing_client.http import Http
 from waxwing_client.jobs import Job, add_to_batch, current_job, enqueue_batch
 from waxwing_client.jobs.define import registry
+from waxwing_client.jobs.supervisor import RETURN_SECONDS
+from waxwing_client.testing import Fake
 from waxwing_client.worker import Worker
 
 APP = """
@@ -199,12 +203,32 @@ def test_recipe_commits_jobs_with_sqlalchemy(project: Project) -> None:
     assert project.http.read_batch(batch)["status"] == "ended"
 
 
+@pytest.mark.parametrize("is_fake", [False, True])
+def test_only_own_unfinished_job_is_cancelled(project: Project, is_fake: bool) -> None:
+    http = (fake := Fake()) if is_fake else project.http
+    id, ended = (http.enqueue("default", "wait", namespace="team-1") for _ in range(2))
+    if is_fake:
+        fake.jobs[1]["status"] = "done"
+    else:
+        project.postgres.sql(f"UPDATE waxwing.jobs SET status = 'done' WHERE id = {ended}")
+
+    def refusal(id: int, namespace: str) -> str:
+        with pytest.raises(WaxwingError) as error:
+            http.cancel_job(id, namespace=namespace)
+        return error.value.code
+
+    assert (refusal(id, "team-2"), refusal(ended, "team-1")) == ("not_found", "conflict")
+    assert http.cancel_job(f"job_{id}", namespace="team-1")["id"] == id
+    assert refusal(id, "team-1") == "not_found"
+    assert not is_fake or [it["status"] for it in fake.jobs] == ["done"]
+
+
 def test_cancellation_frees_room_and_sigterm_hands_back(project: Project) -> None:
     first, second = (project.http.enqueue("default", it) for it in ("wait_async", "wait"))
     with project.start(*WORKER, "jobs", "--concurrency=1", "--grace=0") as worker:
         project.wait(first, "progress", "started")
         assert project.http.read_job(second)["status"] == "ready"
-        waxwing("job", "cancel", str(first), "--database", project.postgres.url)
+        assert project.http.cancel_job(first)["kind"] == "wait_async"
         project.wait(second, "progress", "started")
         worker.terminate()
         assert worker.wait(15) == 0
@@ -449,6 +473,47 @@ def test_outage_and_refused_result_stop_no_job(monkeypatch: pytest.MonkeyPatch) 
     worker = Worker("outage", concurrency=1, client=http)
     worker.run()
     assert results == [{"id": 1, "ticket": "t", "status": "done"}]
+
+
+@pytest.mark.parametrize(
+    ("status", "code", "message", "is_final"),
+    [
+        (409, "conflict", "an open transaction holds this job, its key or its queue", False),
+        (503, "database_busy", "an open transaction holds this job, its key or its queue", False),
+        (503, "database_schema", "the database has no current schema waxwing", False),
+        (503, "database_down", "canceling statement due to statement timeout", False),
+        (409, "conflict", "the queue upkeep is no pull queue", True),
+    ],
+)
+def test_upkeep_of_database_ends_no_worker(
+    monkeypatch: pytest.MonkeyPatch, status: int, code: str, message: str, is_final: bool
+) -> None:
+    def stop_after_takes() -> None:
+        wait_for(lambda: len(takes) > 1 or ended, "the worker tries again or ends")
+        worker.stop()
+
+    def request(*arguments: Any, **options: Any) -> Any:
+        if "take" in json.loads(arguments[2]):
+            takes.append(arguments[2])
+        return send(*arguments, **options)
+
+    body = json.dumps({"error": {"code": code, "message": message, "hint": "wait"}}).encode()
+    head = b"HTTP/1.1 %d No\r\nConnection: close\r\nContent-Length: %d\r\n\r\n"
+    monkeypatch.setitem(registry, ("upkeep", "print"), Job(print, "upkeep", "print"))
+    monkeypatch.setattr("waxwing_client.worker._PAUSE_SECONDS", 0.01)
+    monkeypatch.setattr("waxwing_client.worker._STORE_SECONDS", -RETURN_SECONDS)
+    takes, ended = list[bytes](), False
+    with server(head % (status, len(body)) + body) as (address, _), ThreadPoolExecutor() as pool:
+        http = Http(address, timeout=0.5)
+        send, worker = http._transport.request, Worker("upkeep", grace=0, client=http)
+        monkeypatch.setattr(http._transport, "request", request)
+        stopper = pool.submit(stop_after_takes)
+        with pytest.raises(WaxwingError, match=message) if is_final else nullcontext():
+            try:
+                worker.run()
+            finally:
+                ended = True
+        stopper.result()
 
 
 def test_key_rotation_during_take_stops_no_worker(

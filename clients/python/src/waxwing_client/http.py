@@ -304,6 +304,15 @@ class Http:
         path, namespace = f"/v1/jobs/{job_number(id)}", self._job_namespace(namespace)
         return dict(self._transport.request("GET", path, None, self._headers(namespace)))
 
+    def cancel_job(self, id: int | str, *, namespace: str | None = None) -> dict[str, Any]:
+        """Delete a job at once, in no transaction of the caller, and return its last record.
+
+        A running job receives the request to stop, and its result is ignored. The error has the
+        code `not_found` if the job is gone, and `conflict` if it is done or a transaction holds it.
+        """
+        path, namespace = f"/v1/jobs/{job_number(id)}", self._job_namespace(namespace)
+        return dict(self._transport.request("DELETE", path, None, self._headers(namespace)))
+
     def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
         """Return a batch with its `status`, `total`, `done`, `failed` and `cancelled`."""
         path, namespace = f"/v1/batches/{batch_number(id)}", self._job_namespace(namespace)

@@ -47,6 +47,8 @@ _UNKNOWN_KIND_SECONDS = 15
 _LIST_MAX = 1000
 #: Trying again does not help after these errors.
 _FINAL = {"conflict", "invalid", "forbidden", "other_namespace", "unauthenticated", "no_database"}
+#: Nodes of 0.7.0 report a lock timeout as a `conflict` with this text.
+_LOCKED = "an open transaction holds"
 
 
 class Worker:
@@ -167,7 +169,7 @@ class Worker:
                 self._accept(jobs)
             except Exception as error:
                 has_same_key = key == self._client._transport.key()
-                if not isinstance(error, WaxwingError) or (error.code in _FINAL and has_same_key):
+                if not isinstance(error, WaxwingError) or (_is_final(error) and has_same_key):
                     self._fail(error)
                 elif error.code not in ("no_node", "not_found"):
                     self._abandoned.append(take)
@@ -299,7 +301,7 @@ class Worker:
         except WaxwingError as error:
             if error.code == "database_down":
                 transport.prefer_next()
-            is_quiet = self._is_stopping() or ("take" in members and error.code in _FINAL)
+            is_quiet = self._is_stopping() or ("take" in members and _is_final(error))
             if not is_quiet and time.monotonic() > self._warned_at + 30:
                 self._warned_at = time.monotonic()
                 reason = "a node has not answered" if error.code == "outcome_unknown" else error
@@ -330,6 +332,10 @@ class Worker:
         if asyncio.iscoroutine(result):
             result = asyncio.run_coroutine_threadsafe(until_stopped(result), shared_loop()).result()
         return answer_of(result, attempt.kind)
+
+
+def _is_final(error: WaxwingError) -> bool:
+    return error.code in _FINAL and not str(error).startswith(_LOCKED)
 
 
 class _SupervisedWorker(Worker):

@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
-from typing import Any
+from typing import Any, overload
 
 from asgiref.sync import SyncToAsync
 from django.conf import settings
@@ -39,13 +39,23 @@ from .job_class import Job as Job
 from .job_class import finish as finish
 
 
-def job(*, queue: str = "default", kind: str | None = None) -> Callable[[Callable[..., Any]], Job]:
+@overload
+def job(function: Callable[..., Any], /, *, queue: str = ..., kind: str | None = ...) -> Job: ...
+@overload
+def job(*, queue: str = ..., kind: str | None = ...) -> Callable[[Callable[..., Any]], Job]: ...
+def job(
+    function: Callable[..., Any] | None = None,
+    /,
+    *,
+    queue: str = "default",
+    kind: str | None = None,
+) -> Any:
     """Decorate a function in the module `jobs` of an application, as `waxwing_client.jobs.job`.
 
     `manage.py waxwing_worker` runs it for a pull queue, and the view of `handler` for other queues.
     With `ATOMIC_REQUESTS`, it is one transaction unless it has `@transaction.non_atomic_requests`.
     """
-    return lambda function: Job(function, queue, kind or function.__name__)._register()
+    return Job._decorate(function, queue, kind)
 
 
 def answer(call: Call, request: HttpRequest) -> Answer:

@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from copy import copy
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from functools import cache
+from functools import cache, partial
 from inspect import isawaitable
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar, TypeVar, overload
 from uuid import uuid4
 
 from .._annotations import signature
@@ -125,6 +125,15 @@ class Job:
             raise TypeError(f"the job {self.kind}: {error}; {hint}") from None
         return job_row(self.kind, arguments, group=group, **options)
 
+    @classmethod
+    def _decorate(cls, function: Callable[..., Any] | None, queue: str, kind: str | None) -> Any:
+        """Return the job of a function, or without a function the decorator."""
+        if function is None:
+            return partial(cls._decorate, queue=queue, kind=kind)
+        if not callable(function):
+            raise TypeError('@job takes its options by name; write @job(queue="mail")')
+        return cls(function, queue, kind or function.__name__)._register()
+
     def _register(self: _Job) -> _Job:
         old = registry.get((self.queue, self.kind), self)
         if old._path != self._path:
@@ -171,17 +180,27 @@ class Prepared:
         return {"queue": self.job.queue, **row}
 
 
-def job(*, queue: str = "default", kind: str | None = None) -> Callable[[Callable[..., Any]], Job]:
+@overload
+def job(function: Callable[..., Any], /, *, queue: str = ..., kind: str | None = ...) -> Job: ...
+@overload
+def job(*, queue: str = ..., kind: str | None = ...) -> Callable[[Callable[..., Any]], Job]: ...
+def job(
+    function: Callable[..., Any] | None = None,
+    /,
+    *,
+    queue: str = "default",
+    kind: str | None = None,
+) -> Any:
     """Decorate a function that a worker runs.
 
         @job(queue="mail")
         def welcome(user): ...
 
-    `kind` names the job in its queue, and is the function's name by default. The function may be
-    asynchronous. It returns `done`, `failed`, `later` or a JSON value. After an
-    exception, it runs again.
+    A bare `@job` uses the queue `default`. `kind` names the job in its queue, and is the function's
+    name by default. The function may be asynchronous. It returns `done`, `failed`, `later` or a
+    JSON value. After an exception, it runs again.
     """
-    return lambda function: Job(function, queue, kind or function.__name__)._register()
+    return Job._decorate(function, queue, kind)
 
 
 def enqueue_batch(

@@ -208,6 +208,17 @@ class Fake(Http):
         new |= {"error": None, "worker": None, "started_at": None, "result": None, "errors": []}
         return new | _find(self._all_jobs, number, self._job_namespace(namespace))
 
+    def cancel_job(self, id: int | str, *, namespace: str | None = None) -> dict[str, Any]:
+        """Remove an entry from `jobs`, unless the test has set its `status` to `done`."""
+        record = self.read_job(id, namespace=namespace)
+        if record["status"] == "done":
+            hint = "nothing is left to cancel"
+            raise WaxwingError(f"the job {id} is done", code="conflict", hint=hint)
+        index = int(job_number(id)) - 1
+        self.jobs[:] = [it for it in self.jobs if it is not self._all_jobs[index]]
+        self._all_jobs[index] = {"namespace": None}
+        return record
+
     def read_batch(self, id: int, *, namespace: str | None = None) -> dict[str, Any]:
         """Return an entry of `batches`. The test can set its `status` and its counts there."""
         batch = _find(self._all_batches, batch_number(id), self._job_namespace(namespace))
