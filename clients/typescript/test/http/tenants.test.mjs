@@ -19,6 +19,7 @@ const CALLS = {
   absent: ['t', 'ann'],
   addToBatch: [1, JOBS],
   batch: [1],
+  cancelJob: [1],
   count: ['t'],
   deleteState: ['t'],
   enqueue: ['q', 'k', {}],
