@@ -6,7 +6,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Client } from './node/client.js';
 import type * as Disk from './node/disk.js';
-import { pinnedFetch } from './node/pinned.js';
+import { pinnedFetch, plainFetch } from './node/pinned.js';
 import type { runWorker } from './node/worker.js';
 
 export interface Runtime {
@@ -28,6 +28,8 @@ export interface Runtime {
   /** Without it, each request of `pinnedFetch` fails. */
   canPin: boolean;
   pinnedFetch: typeof pinnedFetch;
+  /** Needs less CPU time than the platform's `fetch`. */
+  plainFetch?: typeof plainFetch;
   loadClient(): Promise<typeof Client>;
   loadDisk(): Promise<typeof Disk>;
   loadWorker(): Promise<typeof runWorker>;
@@ -61,6 +63,7 @@ export const runtime: Runtime = {
   createStorage: () => new AsyncLocalStorage(),
   canPin: true,
   pinnedFetch,
+  plainFetch,
   // Loaded late, because functions that only use HTTP start faster without gRPC.
   loadClient: async () => (await import('./node/client.js')).Client,
   loadDisk: () => import('./node/disk.js'),

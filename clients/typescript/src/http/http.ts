@@ -77,6 +77,7 @@ export interface Endpoint {
   servername?: string;
 }
 
+const FIRST_FETCH = globalThis.fetch;
 const HISTORY_SECONDS = 10; // a node waits up to 8 s for the messages of others
 const REMOVE_SECONDS = 15; // and up to 10 s for a removal
 const SEND_SECONDS = 15; // and up to 9 s for the answer to a stored event
@@ -129,9 +130,12 @@ export class Http {
     const connectSeconds = Math.min(timeout, CONNECT_SECONDS_MAX) / (urls.length + 1);
     const pins = app?.ca && (mustPin || (!own && runtime.canPin));
     const pinned = pins ? runtime.pinnedFetch(app.ca, NODE_NAME, connectSeconds) : undefined;
+    const direct = app && given.length === 0 && !own ? runtime.plainFetch?.(connectSeconds) : undefined;
+    // A test or a framework may have replaced the global `fetch` to see the requests.
+    const unpinned = () => plain ?? (fetch === FIRST_FETCH ? direct : undefined);
     // Some platforms refuse `fetch` as the method of another object.
     const send: Send = (url, init) =>
-      ((isPinned(url) && pinned) || (url.startsWith('http:') && plain) || own || fetch)(url, init);
+      ((isPinned(url) && pinned) || (url.startsWith('http:') && unpinned()) || own || fetch)(url, init);
     const { namespace } = options;
     const access = () => accessHeaders(currentKey() || app?.key, namespace);
     this.requests = new Requests(urls, access, timeout, send, (named) => this.tenantOf(named));

@@ -5,6 +5,9 @@ import { Agent, request } from 'node:https';
 /** A proxy may close an idle connection long before the node does. */
 const IDLE_MS_MAX = 5000;
 
+/** An application may create a client for each request, so all clients share the connections. */
+let plainAgent: PlainAgent | undefined;
+
 export type Reply = Pick<Response, 'ok' | 'status' | 'text'> & { headers: Pick<Headers, 'get'> };
 export type Send = (url: string, init: RequestInit) => Promise<Reply>;
 
@@ -20,14 +23,14 @@ export function pinnedFetch(ca: string, servername: string, connectSeconds: numb
 
 /** Returns a `fetch` for addresses with `http://`. */
 export function plainFetch(connectSeconds: number): Send {
-  return fetchWith(new PlainAgent({ keepAlive: true, timeout: IDLE_MS_MAX }), false, connectSeconds);
+  return fetchWith((plainAgent ??= new PlainAgent({ keepAlive: true, timeout: IDLE_MS_MAX })), false, connectSeconds);
 }
 
 function fetchWith(agent: PlainAgent, isPinned: boolean, connectSeconds: number): Send {
   const [send, opened] = isPinned ? [request, 'secureConnect'] : [plainRequest, 'connect'];
   return (url, { method, headers, body, signal }) =>
     new Promise((resolve, reject) => {
-      const options = { agent, method, headers: headers as Record<string, string>, signal: signal ?? undefined };
+      const options = { agent, method, headers: headers as Record<string, string> };
       const outgoing = send(url, options, (incoming) => {
         const chunks: Buffer[] = [];
         const status = incoming.statusCode!;
@@ -36,6 +39,8 @@ function fetchWith(agent: PlainAgent, isPinned: boolean, connectSeconds: number)
         incoming.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
         incoming.on('end', () => resolve({ ok: status < 300, status, headers: { get }, text }));
       });
+      // This needs less CPU time than the option `signal`.
+      signal?.addEventListener('abort', () => outgoing.destroy(new Error('the request was aborted')));
       let isUnsent = true;
       const giveUp = () => outgoing.destroy(Object.assign(new Error('no answer in time'), { code: 'ETIMEDOUT' }));
       const timer = setTimeout(giveUp, connectSeconds * 1000);

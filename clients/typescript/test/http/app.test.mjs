@@ -227,3 +227,14 @@ test('publish continues after a node is killed', async () => {
   await until('the others answer', () => waxwing.count('room:kill').then(() => true));
   assert.ok((await http().publish('room:kill', 'after')).id);
 });
+
+test('plain app uses only a replaced fetch', async (t) => {
+  const server = createServer(({ headers }, response) => response.end(`{"keys":${'user-agent' in headers ? 1 : 0}}`));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const at = `127.0.0.1:${server.address().port}`;
+  const waxwing = http({ app: `app=a,grpc=${at},http=${at},pages=http://${at},ca=none,secret=${'A'.repeat(43)}` });
+  assert.equal(await waxwing.count('room:1'), 0);
+  t.mock.method(globalThis, 'fetch', async () => new Response('{"keys":2}'));
+  assert.equal(await waxwing.count('room:1'), 2);
+});

@@ -1,5 +1,6 @@
 // Tests runs: several stored events of one topic in one call.
 import assert from 'node:assert/strict';
+import { performance } from 'node:perf_hooks';
 import { test } from 'node:test';
 import { Routes, stateful } from 'waxwing-client';
 import { answerOf } from '../live/calls.mjs';
@@ -64,7 +65,7 @@ test('event of a run receives its ordinary call', async (t) => {
   ];
   const [events, calls] = [eventsOf(steps), []];
   events[5] = { id: 5, type: 'event', event: 'add', user: 'ann', data: 'AQI=' };
-  await answerOf(runOf(events), (call) => (calls.push(structuredClone(call)), steps[call.id][2](call)));
+  await answerOf(runOf(events), (call) => (calls.push(globalThis.structuredClone(call)), steps[call.id][2](call)));
   events[5] = { id: 5, type: 'event', event: 'add', user: 'ann', payload: Uint8Array.of(1, 2) };
   assert.deepEqual(calls, steps.map(([state, version], at) => ({ ...events[at], ...SHARED, topic: 'cart:7', state, version })));
 });
