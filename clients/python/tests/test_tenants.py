@@ -48,6 +48,7 @@ CALLS: dict[str, tuple[Any, ...]] = {
     "publish_many": ([("t", 1)],),
     "read_batch": (1,),
     "read_job": (1,),
+    "cancel_job": (1,),
     "read_state": ("t",),
     "remove": ("ann",),
     "send_event": ("t", "e"),

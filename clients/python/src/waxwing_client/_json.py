@@ -8,10 +8,11 @@ from __future__ import annotations
 import json
 import re
 import sys
+from codecs import BOM_UTF8
 from collections.abc import Iterator, Mapping
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
-from functools import partial
+from functools import cache
 from typing import Any
 from uuid import UUID
 
@@ -24,14 +25,21 @@ _TEXT_OR_BRACKET = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"?|([\[{])|([\]}])', re.
 
 def dumps(value: object, *, ensure_ascii: bool = False) -> str:
     """Return JSON as Django's `JsonResponse` writes it. NaN and infinity become null."""
-    write = partial(json.dumps, separators=(",", ":"), ensure_ascii=ensure_ascii, default=_plain)
     try:
         try:
-            return write(value, allow_nan=False)
+            return _encoder(ensure_ascii, allow_nan=False).encode(value)
         except ValueError:
+            write = _encoder(ensure_ascii, allow_nan=True).encode
             return write(json.loads(write(value), parse_constant=lambda _: None))
     except RecursionError:
         raise ValueError("the value has too many levels for JSON; send a flatter one") from None
+
+
+@cache
+def _encoder(ensure_ascii: bool, allow_nan: bool) -> json.JSONEncoder:
+    return json.JSONEncoder(
+        separators=(",", ":"), ensure_ascii=ensure_ascii, allow_nan=allow_nan, default=_plain
+    )
 
 
 def utf8(text: str) -> bytes:
@@ -61,7 +69,7 @@ def loads_flat(data: bytes, depth_max: int = DEPTH_MAX) -> Any:
     may_be_deep = data.count(b"[") + data.count(b"{") > depth_max
     if may_be_deep and any(depth > depth_max for _, depth in _brackets(data)):
         raise ValueError(f"the JSON has more than {DEPTH_MAX} levels")
-    return loads(data.decode("utf-8-sig"))
+    return loads(data.removeprefix(BOM_UTF8).decode())
 
 
 def objects_of(data: bytes) -> Iterator[bytes]:

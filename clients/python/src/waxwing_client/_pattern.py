@@ -6,9 +6,16 @@ set. `\\` escapes the next byte.
 
 from __future__ import annotations
 
+import re
+
+#: The most common form, such as `room:*`.
+_PREFIX = re.compile(r"[^*?\[\\]*\*")
+
 
 def matches(pattern: str, topic: str) -> bool:
     """Whether a subscription to the pattern receives the messages of the topic."""
+    if _PREFIX.fullmatch(pattern):
+        return topic.startswith(pattern[:-1])
     glob, text = pattern.encode(), topic.encode()
     at = to = 0
     star: tuple[int, int] | None = None

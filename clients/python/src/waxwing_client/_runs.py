@@ -65,7 +65,7 @@ class Run:
         members = marked(answer, takes_runs=True)
         state = utf8(dumps(members.pop("state"))) if "state" in members else b""
         text = utf8(dumps(members))
-        copy = loads(text)
+        copy = loads(text.decode())
         if copy.get("status") not in _VALID_STATUSES or len(state) > _STATE_BYTES_MAX:
             # The node stores the previous state, so that stays in its answer.
             copy |= {"state": loads(state)} if state else {}
@@ -76,7 +76,7 @@ class Run:
         self.size += len(text) + len(state)
 
     def _replace_state(self, answer: Json, state: bytes) -> None:
-        answer["state"] = loads(state)
+        answer["state"] = loads(state.decode())
         if self._writer is not None:
             del self._writer["state"]
             self._writer["changed"] = True
