@@ -31,11 +31,15 @@ pub(crate) struct Table {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Deserialize)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts from the catalog")]
 pub(crate) struct Column {
     pub(crate) name: String,
     number: i16,
     pub(crate) r#type: String,
     is_readable: bool,
+    /// The role may select it, but a trigger does not receive its value.
+    #[serde(default)]
+    is_virtual: bool,
     pub(crate) is_key: bool,
     /// The type is built in, and the collation compares bytes for equality.
     is_plain: bool,
@@ -135,10 +139,13 @@ impl Table {
 
     fn readable(&self, name: &str) -> Result<usize, ChangesError> {
         self.columns.iter().position(|it| it.name == name && it.is_readable).ok_or_else(|| {
+            let is_virtual = self.columns.iter().any(|it| it.name == name && it.is_virtual);
             let (table, name) = (&self.name, format!("{name:.64}"));
-            ChangesError::InvalidFilter(format!(
-                "the table {table} has no column {name:?} that the role may read"
-            ))
+            ChangesError::InvalidFilter(if is_virtual {
+                format!("the column {name:?} of {table} is virtual, so changes lack it")
+            } else {
+                format!("the table {table} has no column {name:?} that the role may read")
+            })
         })
     }
 }

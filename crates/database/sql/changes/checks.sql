@@ -79,35 +79,48 @@ END $$;
 -- of its table, which the policies use.
 CREATE OR REPLACE FUNCTION waxwing._policies_query(relation regclass, records text[], policies text)
 RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+  complete text := 'w.r';
 BEGIN
+  -- A record has NULL for a virtual column, so the query computes its value.
+  IF EXISTS (SELECT FROM pg_attribute WHERE attrelid = relation AND attgenerated = 'v') THEN
+    SELECT format('(SELECT ROW(%s)::%s FROM pg_catalog.unnest(ARRAY[w.r]))', string_agg(
+      coalesce(pg_get_expr(adbin, adrelid), quote_ident(attname)), ',' ORDER BY attnum), relation)
+    INTO complete FROM pg_attribute
+    LEFT JOIN pg_attrdef ON attgenerated = 'v' AND adrelid = attrelid AND adnum = attnum
+    WHERE attrelid = relation AND attnum > 0 AND NOT attisdropped;
+  END IF;
   RETURN format('SELECT ARRAY(
     SELECT w.n FROM (
       SELECT pg_catalog.unnest(%L::%s[]) AS r, pg_catalog.generate_series(1, %s) AS n OFFSET 0) w
     WHERE CASE WHEN w.n = ANY ($1)
-      THEN EXISTS (SELECT FROM pg_catalog.unnest(ARRAY[w.r]) %I WHERE %s) END)',
-    records, relation, cardinality(records), (SELECT relname FROM pg_class WHERE oid = relation),
-    policies);
+      THEN EXISTS (SELECT FROM pg_catalog.unnest(ARRAY[%s]) %I WHERE %s) END)',
+    records, relation, cardinality(records), complete,
+    (SELECT relname FROM pg_class WHERE oid = relation), policies);
 END $$;
 
 -- The query that selects the rows with the primary keys of the records $1. It returns the numbers
--- of the unchanged records, those of the changed ones, and their newer versions. A column that the
--- caller may not read keeps its written value, which no client receives.
+-- of the unchanged records, those of the changed ones, and their newer versions. A column that is
+-- virtual, or that the caller may not read, keeps its written value, which no client receives.
 CREATE OR REPLACE FUNCTION waxwing._look_up_query(relation regclass, records text[])
 RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
   columns text;
   same_key text;
 BEGIN
-  SELECT string_agg(format(CASE WHEN has_column_privilege(relation, attnum, 'SELECT')
+  SELECT string_agg(format(
+    CASE WHEN attgenerated <> 'v' AND has_column_privilege(relation, attnum, 'SELECT')
     THEN 't.%I' ELSE '(w.r).%I' END, attname), ',' ORDER BY attnum)
   INTO columns FROM pg_attribute WHERE attrelid = relation AND attnum > 0 AND NOT attisdropped;
-  -- The equality of a type from an extension may be outside the `search_path`.
-  SELECT string_agg(
-    format('t.%1$I OPERATOR(%2$s.=) (w.r).%1$I', a.attname, c.opcnamespace::regnamespace), ' AND ')
-  INTO same_key FROM pg_index i, unnest(i.indkey, i.indclass) k (number, class),
-    pg_attribute a, pg_opclass c
-  WHERE i.indrelid = relation AND i.indisprimary AND c.oid = k.class
-    AND a.attrelid = relation AND a.attnum = k.number;
+  -- The equality of a type from an extension may be outside the `search_path`. A key WITHOUT
+  -- OVERLAPS names its operators. Its range must be equal too, because other keys can overlap it.
+  SELECT string_agg(format('t.%1$I OPERATOR(%2$s.=) (w.r).%1$I', a.attname,
+    coalesce(o.oprnamespace, c.opcnamespace)::regnamespace), ' AND ')
+  INTO same_key FROM pg_constraint p JOIN pg_index i ON i.indexrelid = p.conindid
+  CROSS JOIN unnest(i.indkey, i.indclass, p.conexclop) k (number, class, operator)
+  JOIN pg_attribute a ON a.attrelid = relation AND a.attnum = k.number
+  JOIN pg_opclass c ON c.oid = k.class LEFT JOIN pg_operator o ON o.oid = k.operator
+  WHERE p.conrelid = relation AND p.contype = 'p';
   RETURN format('SELECT pg_catalog.array_agg(n) FILTER (WHERE is_same),
       pg_catalog.array_agg(n) FILTER (WHERE NOT is_same),
       pg_catalog.array_agg(pg_catalog.concat(r)) FILTER (WHERE NOT is_same)

@@ -119,7 +119,9 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing._describe(w waxwing.role_watches, role text)
 RETURNS json LANGUAGE plpgsql STABLE AS $$
 DECLARE
-  names name[] := ARRAY['waxwing_roles_' || w.id || '_read', 'waxwing_roles_' || w.id || '_store'];
+  prefix text := 'waxwing_roles_' || w.id;
+  names name[] := ARRAY['!' || prefix || '_read', '!' || prefix || '_store',
+    prefix || '_read', prefix || '_store'];
   looks_up boolean := waxwing._looks_up(w.id, w.relation);
 BEGIN
   RETURN (
@@ -128,13 +130,16 @@ BEGIN
       'has_old_rows', c.relreplident = 'f' AND NOT looks_up,
       'is_partitioned', c.relkind = 'p', 'columns', array(
         SELECT json_build_object('name', a.attname, 'number', a.attnum, 'type', y.typname,
-          'is_readable', has_schema_privilege(r.oid, n.oid, 'USAGE')
-            AND has_column_privilege(r.oid, c.oid, a.attnum, 'SELECT'),
+          -- A trigger does not receive the value of a virtual column.
+          'is_readable', may_select AND a.attgenerated <> 'v',
+          'is_virtual', may_select AND a.attgenerated = 'v',
           'is_key', EXISTS (SELECT FROM pg_constraint
             WHERE conrelid = c.oid AND contype = 'p' AND a.attnum = ANY (conkey)),
           'is_plain', y.typnamespace = 'pg_catalog'::regnamespace AND NOT EXISTS (
             SELECT FROM pg_collation WHERE oid = a.attcollation AND NOT collisdeterministic))
-        FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid
+        FROM pg_attribute a JOIN pg_type y ON y.oid = a.atttypid, LATERAL (
+          SELECT has_schema_privilege(r.oid, n.oid, 'USAGE')
+            AND has_column_privilege(r.oid, c.oid, a.attnum, 'SELECT')) rights (may_select)
         WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum))
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, pg_roles r, LATERAL (
       SELECT count(*) FILTER (WHERE tgparentid = 0) AS count, sum(version)::text AS versions,
@@ -148,9 +153,7 @@ BEGIN
       ) of_all_partitions
     ) t
     WHERE c.oid = w.relation AND r.rolname = role::name AND role = ANY (w.roles)
-      AND t.count = 2 AND t.are_enabled
-      -- A trigger does not receive the value of a virtual column.
-      AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attgenerated = 'v'));
+      AND t.count = 2 AND t.are_enabled);
 END $$;
 
 -- Describes the tables that match a list of [schema, table]. null matches all names.
