@@ -1,9 +1,14 @@
 //! Tests of `waxwing.publish` and `waxwing.watch`.
 
-use cluster_tests::postgres::Postgres;
+use cluster_tests::postgres::{Postgres, Sql};
 use serde_json::{Value, json};
 
 use crate::app::{App, Key, assert_contains};
+
+/// Whether the server has virtual columns and keys `WITHOUT OVERLAPS`.
+pub(crate) async fn is_postgres_18(sql: &Sql) -> bool {
+    sql.text("SELECT current_setting('server_version_num')::int >= 180000").await == "t"
+}
 
 #[tokio::test]
 async fn only_committed_messages_are_published() {
@@ -31,6 +36,9 @@ async fn only_committed_messages_are_published() {
 
     for (arguments, expected) in [
         ("'', 'e'", ["WX400", "topic has 0 bytes"]),
+        ("NULL, 'e'", ["WX400", "topic has 0 bytes"]),
+        ("'room', repeat('e', 256)", ["WX400", "event has 256 bytes"]),
+        ("'room', ' gap'", ["WX400", "use another name"]),
         ("'room', 'phx_close'", ["WX400", "use another name"]),
         ("'room', 'e', to_json(repeat('x', 262144))", ["WX413", "send its id"]),
         (r#"'room', 'e', '"\u0000"'"#, ["WX400", "base64"]),
@@ -39,6 +47,8 @@ async fn only_committed_messages_are_published() {
         let error = app.sql.error(&format!("SELECT waxwing.publish({arguments})")).await;
         assert_contains(error, &expected);
     }
+    app.sql.run(r#"SELECT waxwing.publish('room', 'gaps', '"\\u0000"')"#).await;
+    events.expect_event("gaps").await;
 }
 
 #[tokio::test]
@@ -151,5 +161,92 @@ async fn settings_of_writer_change_no_json() {
         assert_eq!(sql.text(&format!("SELECT current_setting('{name}')")).await, value);
         sql.run("COMMIT").await;
         assert_eq!(sql.text(forms).await, "2", "one form for each kind of watch, with {name}");
+    }
+}
+
+#[tokio::test]
+async fn watch_follows_renamed_and_replaced_columns() {
+    let app = App::start().await;
+    let sql = &app.sql;
+    let mut events = app.subscribe(&["orders:a"]).await;
+    sql.run(
+        "CREATE TABLE orders (id int PRIMARY KEY, team text DEFAULT 'default',
+           shop text DEFAULT 'a', status text DEFAULT 'new', card text) PARTITION BY RANGE (id);
+         CREATE TABLE part (card text, status text, shop text, team text, id int NOT NULL);
+         ALTER TABLE orders ATTACH PARTITION part DEFAULT;
+         SELECT waxwing.watch('orders', 'orders:{shop}', '{id,status}', '{team}')",
+    )
+    .await;
+    let large = "ALTER card SET DEFAULT repeat('x', 1100000)";
+    let replace = "DROP store, ADD shop text DEFAULT 'a', ADD status int DEFAULT 7";
+    let cases = [
+        ("RENAME team TO tenant", json!({"id": 0, "status": "new"})),
+        ("RENAME shop TO store", json!({"id": 1, "status": "new"})),
+        ("RENAME status TO state", json!({"id": 2, "state": "new"})),
+        ("RENAME id TO number", json!({"number": 3, "state": "new"})),
+        (large, json!({"number": 4})),
+        ("DROP card", json!({"number": 5, "state": "new"})),
+        (replace, json!({"number": 6, "status": 7})),
+        ("RENAME shop TO store", json!({"number": 7, "status": 7})),
+    ];
+    for (id, (change, expected)) in cases.into_iter().enumerate() {
+        sql.run(&format!("ALTER TABLE orders {change}; INSERT INTO orders VALUES ({id})")).await;
+        assert_eq!(events.expect_event("insert").await["new"], expected, "{change}");
+    }
+    assert_eq!(sql.text("SELECT waxwing.restore_steps()").await, "[]");
+
+    sql.run("SELECT waxwing.watch('orders', 'orders:{store}', '{status}', '{tenant}')").await;
+    assert_eq!(sql.column("SELECT topic FROM waxwing.watches").await, ["orders:{store}"]);
+    sql.run("ALTER TABLE orders DROP status, DROP tenant; INSERT INTO orders VALUES (8)").await;
+    let steps = sql.text("SELECT waxwing.overview(NULL)->'restore_steps'").await;
+    assert_contains(steps, &["column tenant", "publishes nothing", "column status", "without it"]);
+    sql.run("ALTER TABLE orders RENAME store TO s; SELECT waxwing.unwatch('orders', 'orders:{s}')")
+        .await;
+    let triggers = "SELECT count(*) FROM pg_trigger WHERE tgname ~ 'waxwing'";
+    assert_eq!(sql.text(triggers).await, "0");
+}
+
+#[tokio::test]
+async fn writer_with_snapshot_before_rename_publishes() {
+    let app = App::start().await;
+    let mut events = app.subscribe(&["orders:a"]).await;
+    app.sql
+        .run(
+            "CREATE TABLE orders (id int PRIMARY KEY, shop text, note text, unused text);
+             SELECT waxwing.watch('orders', 'orders:{shop}', '{id}')",
+        )
+        .await;
+    let writer = app.postgres.connect().await;
+    writer.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1").await;
+    app.sql.run("ALTER TABLE orders RENAME shop TO store; ALTER TABLE orders DROP unused").await;
+    app.sql.run("INSERT INTO orders VALUES (1, 'a')").await;
+    writer.run("INSERT INTO orders VALUES (2, 'a', repeat('x', 1100000)); COMMIT").await;
+    for id in [1, 2] {
+        assert_eq!(events.expect_event("insert").await["new"], json!({"id": id}));
+    }
+}
+
+#[tokio::test]
+async fn messages_lack_virtual_columns() {
+    let app = App::start().await;
+    if !is_postgres_18(&app.sql).await {
+        return;
+    }
+    let mut events = app.subscribe(&["all", "listed"]).await;
+    app.sql
+        .run(
+            "CREATE TABLE orders (id int PRIMARY KEY, note text, total int);
+             SELECT waxwing.watch('orders', 'all'), waxwing.watch('orders', 'listed', '{id,total}');
+             ALTER TABLE orders DROP total, ADD total int GENERATED ALWAYS AS (id * 2);
+             INSERT INTO orders VALUES (1)",
+        )
+        .await;
+    for expected in [json!({"id": 1, "note": null}), json!({"id": 1})] {
+        assert_eq!(events.expect_event("insert").await["new"], expected);
+    }
+    app.sql.run("SELECT waxwing.watch('orders', 'all')").await;
+    for arguments in ["'t:{total}'", "'t', '{total}'"] {
+        let error = app.sql.error(&format!("SELECT waxwing.watch('orders', {arguments})")).await;
+        assert_contains(error, &["WX400", "total", "is virtual"]);
     }
 }

@@ -126,3 +126,70 @@ async fn status_asks_for_the_repair() {
         until_status(&node, "the problem appears", |it| has_problem(it, "restore_incomplete"));
     assert_contains(&status.await["problems"], &["rights or owners", "waxwing database migrate"]);
 }
+
+#[tokio::test]
+async fn restored_watch_follows_no_other_column() {
+    let postgres = original(&migration_sql()).await;
+    // In the copy, `card` has the number that `shop` has here.
+    let table = "CREATE TABLE app.orders (gone int, shop text, card text);
+        SELECT waxwing.watch('app.orders', '{shop}', '{shop}'); ALTER TABLE app.orders DROP gone";
+    postgres.connect().await.run(table).await;
+    let write = "INSERT INTO app.orders VALUES ('a', '4242');";
+    let rename = "ALTER TABLE app.orders RENAME shop TO store;";
+    let last = "SELECT concat(topic, columns) FROM waxwing.outbox ORDER BY id DESC LIMIT 1";
+    let elsewhere = "UPDATE waxwing.watches SET numbered_table = relation, numbered_server = 1;";
+    for (first, expected, steps) in [
+        ("SELECT waxwing.repair();", "{store}{store}", "0"),
+        (write, "{store}{store}", "0"),
+        ("", "{shop}{}", "1"),
+        (elsewhere, "{shop}{}", "1"),
+    ] {
+        let sql = Sql::connect(&restore(&postgres, &postgres.url(), &[]).await).await.unwrap();
+        assert_eq!(sql.text(&[first, rename, write, last].concat()).await, expected, "{first}");
+        assert_eq!(sql.text("SELECT json_array_length(waxwing.restore_steps())").await, steps);
+    }
+    postgres.connect().await.run(&[rename, write].concat()).await;
+    let sql = Sql::connect(&restore(&postgres, &postgres.url(), &[]).await).await.unwrap();
+    assert_eq!(sql.text(&[write, last].concat()).await, "{store}{store}");
+}
+
+/// Each table has both kinds of watches, and a trigger that updates each new row. The role `node`
+/// owns all tables but `other`.
+const SLUGS: &str = "RESET ROLE;
+    CREATE FUNCTION app.set_slug() RETURNS trigger LANGUAGE plpgsql AS $$
+    BEGIN EXECUTE format('UPDATE %s SET slug = id', TG_RELID::regclass); RETURN NULL; END $$;
+    CREATE TABLE app.other (id int, slug text); SET ROLE node;
+    CREATE TABLE app.busy (LIKE app.notes, slug text);
+    CREATE TABLE app.posts (LIKE app.busy) PARTITION BY RANGE (id);
+    CREATE TABLE app.part PARTITION OF app.posts DEFAULT; RESET ROLE;
+    DO $$ DECLARE name text; BEGIN
+      FOREACH name IN ARRAY '{app.other,app.busy,app.posts}'::text[] LOOP
+        PERFORM waxwing.watch(name::regclass, 't', roles => '{reader}');
+        EXECUTE format('CREATE TRIGGER set_slug AFTER INSERT ON %s
+          FOR EACH ROW EXECUTE FUNCTION app.set_slug()', name);
+      END LOOP;
+    END $$";
+
+#[tokio::test]
+async fn migration_orders_triggers_or_names_the_step() {
+    let postgres = original(include_str!("../../testdata/schemas/5.sql")).await;
+    let (sql, node) = (postgres.connect().await, postgres.url_of("node", "node"));
+    sql.run(SLUGS).await;
+    sql.run("BEGIN; LOCK app.busy IN ACCESS SHARE MODE").await;
+    let said = migrate(&node, &[]).await;
+    assert_contains(&said, &["app.other may arrive in reverse", "app.busy may arrive in reverse"]);
+    assert_eq!(said.matches("in reverse").count(), 2, "{said}");
+    sql.run("COMMIT").await;
+    assert_eq!(migrate(&node, &[]).await.matches("in reverse").count(), 1);
+    let described = "SELECT json_array_length(waxwing.changes_tables('default', 'reader', '[[]]'))";
+    assert_eq!(sql.text(described).await, "4");
+    sql.run("SELECT waxwing.watch('app.other', 't', roles => '{reader}')").await;
+    assert_eq!(sql.text("SELECT waxwing.restore_steps()").await, "[]");
+    assert_eq!(sql.text(described).await, "4");
+
+    let events = "SELECT lower(coalesce(payload->>'type', event)) FROM waxwing.outbox ORDER BY id";
+    for table in ["other", "busy", "posts"] {
+        sql.run(&format!("TRUNCATE waxwing.outbox; INSERT INTO app.{table} VALUES (1)")).await;
+        assert_eq!(sql.column(events).await, ["insert", "insert", "update", "update"], "{table}");
+    }
+}

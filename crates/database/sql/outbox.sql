@@ -6,9 +6,15 @@
 CREATE OR REPLACE FUNCTION waxwing._publish(namespace text, topic text, event text, payload json)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-  PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_event(event),
-    waxwing._check_payload(payload);
   payload := coalesce(payload, 'null');
+  -- This test is faster than the checks, which decide about all other arguments.
+  IF (octet_length(topic) BETWEEN 1 AND 1024 AND octet_length(event) BETWEEN 1 AND 255
+    AND event !~ '^\s*(phx_|presence_|chan_reply_|gap)'
+    AND octet_length(payload::text) <= 262144 AND strpos(payload::text, '\u0000') = 0) IS NOT TRUE
+  THEN
+    PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_event(event),
+      waxwing._check_payload(payload);
+  END IF;
   INSERT INTO waxwing.outbox (namespace, topic, event, payload, size, old)
   VALUES (namespace, topic, event, payload, octet_length(payload::text),
     to_json(waxwing._traceparent()));
@@ -41,11 +47,19 @@ DECLARE
   reduce text;
 BEGIN
   IF too_large THEN
-    SELECT format('SELECT to_json(r.*) FROM (SELECT %s) r',
-      string_agg(format('($1).%I', attname), ','))
-    INTO reduce FROM pg_attribute
-    WHERE attrelid = TG_RELID AND (strpos(TG_ARGV[0], '{' || attname || '}') > 0 OR attnum IN (
-      SELECT unnest(indkey) FROM pg_index WHERE indrelid = TG_RELID AND indisprimary));
+    -- Any short value may be that of a renamed column of the topic. `_follow_columns` explains
+    -- the look-up of the names.
+    SELECT format('SELECT to_json(r.*) FROM (SELECT %s) r', string_agg(format(
+      CASE WHEN strpos(TG_ARGV[0], '{' || name || '}') > 0 OR attnum IN (
+        SELECT unnest(indkey) FROM pg_index WHERE indrelid = TG_RELID AND indisprimary)
+      THEN '($1).%I'
+      ELSE 'CASE WHEN octet_length(concat(($1).%1$I)) <= 1024 THEN ($1).%1$I END AS %1$I' END,
+      name), ','))
+    INTO reduce FROM pg_attribute,
+      pg_identify_object_as_address('pg_class'::regclass, TG_RELID, attnum) address,
+      concat(address.object_names[3]) name
+    WHERE attrelid = TG_RELID AND attnum > 0
+      AND has_column_privilege(TG_RELID, attnum, 'SELECT') IS NOT NULL;
     IF new_row IS NOT NULL THEN EXECUTE reduce INTO new_row USING NEW; END IF;
     IF old_row IS NOT NULL THEN EXECUTE reduce INTO old_row USING OLD; END IF;
   END IF;
@@ -62,6 +76,8 @@ DECLARE
   parts text[] := string_to_array(current_setting('waxwing.change', true), chr(1), '');
   cleared text := set_config('waxwing.change', '', true);
   w waxwing.watches;
+  number integer;
+  labels text := '';
 BEGIN
   SELECT * INTO w FROM waxwing.watches WHERE id = TG_ARGV[0]::bigint;
   IF NOT FOUND THEN
@@ -75,10 +91,18 @@ BEGIN
       RETURN NULL;
     END IF;
   END IF;
+  FOREACH number IN ARRAY coalesce(w.checked, '{}') LOOP
+    labels := concat(labels, waxwing._label(w.relation, number));
+  END LOOP;
+  IF (labels = w.labels AND w.numbered_table = w.relation) IS NOT TRUE THEN
+    -- With a stricter isolation, an update of the watch could fail the write.
+    w := CASE current_setting('transaction_isolation') WHEN 'read committed'
+      THEN waxwing._number_columns(w) ELSE waxwing._follow_columns(w) END;
+  END IF;
   INSERT INTO waxwing.outbox (namespace, topic, event, payload, old, columns, keys, too_large, size)
   VALUES (w.namespace, w.topic, lower(TG_OP), parts[1]::json, parts[2]::json, w.columns, w.keys,
     parts[3]::boolean, coalesce(octet_length(parts[1]), 0) + coalesce(octet_length(parts[2]), 0));
-  PERFORM waxwing._wake('outbox');
+  cleared := waxwing._wake('outbox');
   RETURN NULL;
 END $$;
 
@@ -122,15 +146,15 @@ CREATE OR REPLACE FUNCTION waxwing.store_watch(
 DECLARE
   named text[] := waxwing._topic_columns(topic) || waxwing._topic_columns(namespace);
   missing text;
-  watch bigint;
+  watch waxwing.watches;
 BEGIN
   namespace := CASE WHEN namespace LIKE '%{%}%' THEN waxwing._granted_template(namespace)
     ELSE waxwing._granted(namespace) END;
   PERFORM waxwing._check_owner(relation), waxwing._check_text('topic', topic, 1, 1024);
   -- The other watch would continue to send the rows of all tenants.
-  SELECT min(w.namespace) INTO missing FROM waxwing.watches w
-  WHERE w.relation = relation AND w.topic = topic AND namespace LIKE '%{%}%'
-  HAVING NOT bool_or(w.namespace = namespace);
+  SELECT min(f.namespace) INTO missing FROM waxwing.watches w, waxwing._follow_columns(w) f
+  WHERE w.relation = relation AND f.topic = topic AND namespace LIKE '%{%}%'
+  HAVING NOT bool_or(f.namespace = namespace);
   IF FOUND THEN
     PERFORM waxwing._refuse(409, format('%s has a watch for this topic in %s', relation, missing),
       format('end it first: SELECT waxwing.unwatch(%L, %L)', relation, topic));
@@ -143,22 +167,26 @@ BEGIN
   END IF;
   -- A trigger does not receive the value of a virtual column.
   SELECT attname INTO missing FROM pg_attribute
-  WHERE attrelid = relation AND attgenerated = 'v' AND NOT attisdropped
-    AND (columns IS NULL OR attname = ANY (named || columns));
+  WHERE attrelid = relation AND attgenerated = 'v' AND attname = ANY (named || columns);
   IF FOUND THEN
     PERFORM waxwing._refuse(400, format('the column %I of %s is virtual', missing, relation),
       'generate it as STORED, or give a topic and a list of columns without it');
   END IF;
   DELETE FROM waxwing.watches w WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = w.relation);
+  -- The call may repeat a watch with the new names of its columns.
+  UPDATE waxwing.watches SET namespace = namespace, topic = topic WHERE id = (
+    SELECT w.id FROM waxwing.watches w, waxwing._follow_columns(w) f
+    WHERE w.relation = relation AND f.namespace = namespace AND f.topic = topic
+    ORDER BY w.namespace = namespace AND w.topic = topic DESC LIMIT 1);
   INSERT INTO waxwing.watches AS w (relation, namespace, topic, columns, keys)
   VALUES (relation, namespace, topic, columns, array(
     SELECT a.attname::text FROM pg_index i
     JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey)
     WHERE i.indrelid = relation AND i.indisprimary))
   ON CONFLICT ON CONSTRAINT watches_relation_namespace_topic_key
-  DO UPDATE SET columns = excluded.columns, keys = excluded.keys
-  RETURNING w.id INTO watch;
-  RETURN watch;
+  DO UPDATE SET columns = excluded.columns, keys = excluded.keys, names = NULL, numbers = NULL
+  RETURNING w.* INTO watch;
+  RETURN (waxwing._number_columns(watch)).id;
 END $$;
 
 DROP FUNCTION IF EXISTS waxwing.watch(regclass, text, text[], text),
@@ -171,6 +199,8 @@ CREATE OR REPLACE FUNCTION waxwing.watch(
 ) RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
   watch bigint;
+  prefixes text[];
+  unordered name;
   command text := 'CREATE OR REPLACE TRIGGER %I AFTER INSERT OR UPDATE OR DELETE ON %s '
     'FOR EACH ROW EXECUTE FUNCTION waxwing.%I(%L)';
 BEGIN
@@ -181,12 +211,14 @@ BEGIN
     RAISE EXCEPTION USING ERRCODE = 'WX400', MESSAGE = 'leak_hidden_versions needs roles',
       HINT = 'give the watch roles, or remove the option; a topic receives every version of a row';
   END IF;
-  -- The triggers of a row run in the order of their names.
+  -- The triggers of a row run in the order of their names. With `!`, they store a change before
+  -- another trigger can change the row again.
   IF topic IS NOT NULL THEN
     watch := waxwing.store_watch(relation, topic, columns, namespace);
-    EXECUTE format(command, 'waxwing_' || watch || '_read', relation, 'read_change',
+    prefixes := ARRAY['waxwing_' || watch];
+    EXECUTE format(command, '!waxwing_' || watch || '_read', relation, 'read_change',
       concat(topic, substring(namespace FROM '\{.*\}')));
-    EXECUTE format(command, 'waxwing_' || watch || '_store', relation, 'changed', watch);
+    EXECUTE format(command, '!waxwing_' || watch || '_store', relation, 'changed', watch);
   END IF;
   IF roles IS NOT NULL THEN
     SELECT waxwing.store_roles(relation, roles, namespace, leak_hidden_versions) INTO watch;
@@ -194,10 +226,18 @@ BEGIN
       command := 'DROP TRIGGER IF EXISTS %I ON %s';
     END IF;
     IF watch IS NOT NULL THEN
-      EXECUTE format(command, 'waxwing_roles_' || watch || '_read', relation, 'read_row', watch);
-      EXECUTE format(command, 'waxwing_roles_' || watch || '_store', relation, 'row_changed', watch);
+      prefixes := prefixes || ('waxwing_roles_' || watch);
+      EXECUTE format(command, '!waxwing_roles_' || watch || '_read', relation, 'read_row', watch);
+      EXECUTE format(command, '!waxwing_roles_' || watch || '_store', relation, 'row_changed',
+        watch);
     END IF;
   END IF;
+  -- Before version 6, the names had no `!`.
+  FOR unordered IN SELECT tgname FROM pg_trigger
+    WHERE tgrelid = relation AND substring(tgname FROM '^(.*)_(?:read|store)$') = ANY (prefixes)
+  LOOP
+    EXECUTE format('DROP TRIGGER %I ON %s', unordered, relation);
+  END LOOP;
 END $$;
 
 -- The half of `unwatch` that needs the rights of the schema's owner.
@@ -207,25 +247,23 @@ RETURNS SETOF bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_cata
 BEGIN
   PERFORM waxwing._check_owner(relation);
   RETURN QUERY DELETE FROM waxwing.watches w
-  WHERE w.relation = relation AND w.topic = coalesce(topic, w.topic) RETURNING w.id;
+  WHERE w.relation = relation
+    AND (topic IS NULL OR topic IN (w.topic, (waxwing._follow_columns(w)).topic))
+  RETURNING w.id;
 END $$;
 
 CREATE OR REPLACE FUNCTION waxwing.unwatch(relation regclass, topic text DEFAULT NULL)
 RETURNS void LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-  watch text;
+  ended text[] := array(SELECT waxwing.delete_watches(relation, topic)::text);
+  name name;
 BEGIN
-  FOR watch IN SELECT waxwing.delete_watches(relation, topic)::text
-    UNION ALL SELECT 'roles_' || waxwing.delete_roles(relation) WHERE topic IS NULL
-  LOOP
-    EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_read', relation);
-    EXECUTE format('DROP TRIGGER IF EXISTS %I ON %s', 'waxwing_' || watch || '_store', relation);
-  END LOOP;
+  PERFORM waxwing.delete_roles(relation) WHERE topic IS NULL;
   -- A dump without data has the triggers, and not their watches.
-  FOR watch IN SELECT tgname FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid
-    WHERE topic IS NULL AND tgrelid = relation AND tgparentid = 0
-      AND p.pronamespace = 'waxwing'::regnamespace
+  FOR name IN SELECT tgname FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid
+    WHERE tgrelid = relation AND tgparentid = 0 AND p.pronamespace = 'waxwing'::regnamespace
+      AND (topic IS NULL OR substring(tgname FROM '^!?waxwing_([0-9]+)_') = ANY (ended))
   LOOP
-    EXECUTE format('DROP TRIGGER %I ON %s', watch, relation);
+    EXECUTE format('DROP TRIGGER %I ON %s', name, relation);
   END LOOP;
 END $$;

@@ -1,4 +1,5 @@
--- Finds and repairs what a dump without data, owners or rights has left out.
+-- Finds and repairs what a dump without data, owners or rights has left out, and watches that no
+-- longer fit their tables.
 --
 -- Invariant: the owner of `meta` owns all objects, except the functions that `_as_role` names.
 
@@ -46,6 +47,57 @@ BEGIN
     WHERE pronamespace = home AND proname = waxwing._as_role(role)::name AND proowner = id);
 END $$;
 
+-- The tables whose watches have triggers without the `!` of `watch`. `is_late` is set if another
+-- trigger runs before them, after a row is written.
+CREATE OR REPLACE FUNCTION waxwing._unordered_watches()
+RETURNS TABLE (relation regclass, is_late boolean) LANGUAGE sql STABLE AS $$
+  SELECT t.tgrelid::regclass, bool_or(EXISTS (
+    SELECT FROM pg_trigger other JOIN pg_proc p ON p.oid = other.tgfoid
+    WHERE other.tgrelid = ANY (
+        t.tgrelid || array(SELECT relid::oid FROM pg_partition_tree(t.tgrelid)))
+      AND other.tgname < t.tgname AND other.tgtype & 3 = 1
+      AND p.pronamespace NOT IN ('waxwing'::regnamespace, 'pg_catalog'::regnamespace)))
+  FROM pg_trigger t
+  WHERE t.tgfoid IN ('waxwing.changed'::regproc, 'waxwing.row_changed'::regproc)
+    AND t.tgparentid = 0 AND t.tgname ~ '^waxwing_(roles_)?[0-9]+_store$'
+  GROUP BY t.tgrelid
+$$;
+
+-- Adds the `!` on the tables that the caller owns and can lock. Returns whether it has added one.
+CREATE OR REPLACE FUNCTION waxwing._order_triggers() RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  -- Writers wait for a migration's locks, so its own wait for them would be a deadlock.
+  may_wait boolean := coalesce(current_setting('waxwing.lock_timeout', true), '') = '';
+  watched record;
+  statement text;
+  has_renamed boolean := false;
+BEGIN
+  FOR watched IN SELECT u.* FROM waxwing._unordered_watches() u
+    JOIN pg_class c ON c.oid = u.relation WHERE pg_has_role(c.relowner, 'USAGE') ORDER BY u.is_late DESC
+  LOOP
+    BEGIN
+      EXECUTE format('LOCK %s %s %s',
+        (SELECT 'ONLY' FROM pg_class WHERE oid = watched.relation AND relkind = 'r'),
+        watched.relation, CASE WHEN NOT (may_wait AND watched.is_late) THEN 'NOWAIT' END);
+      -- PostgreSQL 14 does not rename the triggers of partitions along with their table's.
+      LOOP
+        SELECT format('ALTER TRIGGER %I ON %s RENAME TO %I',
+          tgname, tgrelid::regclass, '!' || tgname)
+        INTO statement FROM pg_trigger
+        WHERE tgname ~ '^waxwing_(roles_)?[0-9]+_(read|store)$' AND (tgrelid = watched.relation
+          OR tgrelid IN (SELECT relid FROM pg_partition_tree(watched.relation)))
+        ORDER BY (SELECT count(*) FROM pg_partition_ancestors(tgrelid)) LIMIT 1;
+        EXIT WHEN NOT FOUND;
+        EXECUTE statement;
+      END LOOP;
+      has_renamed := true;
+    EXCEPTION WHEN OTHERS THEN
+      -- The triggers work with either name, and `restore_steps` lists the late ones.
+    END;
+  END LOOP;
+  RETURN has_renamed;
+END $$;
+
 -- Returns whether anything was wrong.
 CREATE OR REPLACE FUNCTION waxwing.repair()
 RETURNS json LANGUAGE plpgsql SET lock_timeout = '800ms' AS $$
@@ -56,7 +108,8 @@ BEGIN
   FOREACH statement IN ARRAY array(SELECT waxwing._repairs()) LOOP
     EXECUTE statement;
   END LOOP;
-  RETURN to_json(statement IS NOT NULL);
+  PERFORM waxwing._number_columns(w) FROM waxwing.watches w JOIN pg_class c ON c.oid = w.relation;
+  RETURN to_json(waxwing._order_triggers() OR statement IS NOT NULL);
 EXCEPTION WHEN lock_not_available THEN
   PERFORM waxwing._refuse(409, 'an open transaction uses the tables of the schema waxwing',
     'try again when it has ended');
@@ -77,7 +130,7 @@ CREATE OR REPLACE FUNCTION waxwing._lost_watches()
 RETURNS TABLE (relation regclass, id bigint) LANGUAGE sql STABLE AS $$
   SELECT tgrelid::regclass, substring(tgname FROM '[0-9]{1,9}')::bigint FROM pg_trigger
   WHERE tgfoid IN ('waxwing.changed'::regproc, 'waxwing.row_changed'::regproc) AND tgparentid = 0
-    AND (tgrelid, tgname::text) NOT IN (
+    AND (tgrelid, ltrim(tgname, '!')) NOT IN (
       SELECT w.relation::oid, format('waxwing_%s_store', w.id) FROM waxwing.watches w
       UNION ALL
       SELECT w.relation::oid, format('waxwing_roles_%s_store', w.id) FROM waxwing.role_watches w)
@@ -106,6 +159,23 @@ CREATE OR REPLACE FUNCTION waxwing.restore_steps() RETURNS json LANGUAGE sql STA
       format('run SELECT waxwing.unwatch(%L), and then your calls of waxwing.watch for this table',
         relation)
     FROM waxwing._lost_watches()
+    UNION
+    SELECT relation::text,
+      format('the changes of a row of %s may arrive in reverse, because another trigger runs '
+        'before its watch', relation),
+      'repeat your calls of waxwing.watch for this table; or, as its owner, run: '
+        'waxwing database migrate'
+    FROM waxwing._unordered_watches() WHERE is_late
+    UNION
+    SELECT w.relation::text,
+      format('the column %I of %s is gone or virtual, so the watch for %s publishes %s', n.name,
+        w.relation, w.topic, CASE WHEN strpos(w.namespace || w.topic, '{' || n.name || '}') > 0
+          THEN 'nothing' ELSE 'rows without it' END),
+      format('run SELECT waxwing.unwatch(%L, %L), and then waxwing.watch with the current columns',
+        w.relation, w.topic)
+    FROM waxwing.watches w JOIN pg_class c ON c.oid = w.relation, waxwing._follow_columns(w) f,
+      unnest(f.names, f.numbers) n (name, number)
+    WHERE n.number IS NULL
     UNION
     SELECT role, format('the watches for the role %I publish nothing', role),
       concat('run ', CASE WHEN id IS NULL THEN format('CREATE ROLE %I; ', role) END,

@@ -23,6 +23,7 @@ const FILES: &[&str] = &[
     include_str!("../sql/crashes.sql"),
     include_str!("../sql/clock.sql"),
     include_str!("../sql/outbox.sql"),
+    include_str!("../sql/changes/columns.sql"),
     include_str!("../sql/instances.sql"),
     include_str!("../sql/history.sql"),
     include_str!("../sql/state.sql"),

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Page, all_of, database_with, start, start_with, todos_with};
 use crate::app::assert_contains;
+use crate::outbox::is_postgres_18;
 
 const CLEAN: &str =
     "INSERT INTO todos VALUES (1, 'bob', 'SECRET'); UPDATE todos SET title = 'clean'";
@@ -160,4 +161,48 @@ async fn migration_makes_watches_with_key_safe() {
     let mut bob = Page::subscribed(&app, "bob", all_of("*")).await;
     assert_eq!(received(&mut bob, &shop, &clean_logs).await, CLEANED);
     assert_eq!(app.sql.json(UNSAFE).await, json!([]));
+}
+
+#[tokio::test]
+async fn virtual_column_reaches_policies_but_no_client() {
+    let (app, shop) = start().await;
+    if !is_postgres_18(&shop).await {
+        return;
+    }
+    shop.run(
+        "ALTER TABLE todos DROP secret, ADD is_draft bool GENERATED ALWAYS AS (title = 'draft'),
+           ADD hidden int GENERATED ALWAYS AS (1);
+         GRANT SELECT (is_draft) ON todos TO authenticated;
+         CREATE POLICY final ON todos AS RESTRICTIVE USING (is_draft IS NOT TRUE)",
+    )
+    .await;
+    let mut bob = Page::of(&app, "bob").await;
+    for (column, cause) in [("is_draft", "is virtual"), ("hidden", "has no column")] {
+        let refusal = bob.refusal(todos_with("select", [column])).await;
+        assert_contains(refusal, &["invalid_filter", column, cause]);
+    }
+    bob.subscribe(all_of("todos")).await;
+    shop.run("INSERT INTO todos VALUES (1, 'bob', 'draft'), (2, 'bob', 'tea')").await;
+    let expected = json!({"id": 2, "author": "bob", "title": "tea"});
+    assert_eq!(bob.change().await["data"]["record"], expected);
+    assert_eq!(received(&mut bob, &shop, "DELETE FROM todos").await, ["DELETE <- 2"]);
+}
+
+#[tokio::test]
+async fn key_without_overlaps_finds_only_its_row() {
+    let (app, shop) = start().await;
+    if !is_postgres_18(&shop).await {
+        return;
+    }
+    app.sql.run("CREATE EXTENSION btree_gist").await;
+    shop.run(
+        "ALTER TABLE todos ADD during int4range DEFAULT '[1,5)', DROP CONSTRAINT todos_pkey,
+           ADD PRIMARY KEY (id, during WITHOUT OVERLAPS);
+         GRANT SELECT (during) ON todos TO authenticated",
+    )
+    .await;
+    let mut bob = Page::subscribed(&app, "bob", all_of("*")).await;
+    assert_eq!(received(&mut bob, &shop, CLEAN).await, CLEANED);
+    let moved = "INSERT INTO todos VALUES (1, 'bob', 'a'); UPDATE todos SET during = '[2,9)'";
+    assert_eq!(received(&mut bob, &shop, moved).await, ["UPDATE 1 a <- 1"]);
 }

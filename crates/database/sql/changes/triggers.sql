@@ -9,7 +9,7 @@
 -- - A filter runs only on rows that the policies allow.
 -- - A look-up returns only what a SELECT with the client's role and claims returns.
 
--- The id of the trigger `waxwing_roles_ID_read`, and of the internal topic `changes:ID`.
+-- The id of the trigger `!waxwing_roles_ID_read`, and of the internal topic `changes:ID`.
 CREATE TABLE IF NOT EXISTS waxwing.role_watches (
   id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
   relation regclass NOT NULL,
