@@ -360,3 +360,59 @@ async fn namespaces_of_an_app_take_turns() {
         assert_eq!(response.unwrap().status, expected, "{header} {of_job}");
     }
 }
+
+#[tokio::test]
+async fn locked_table_invites_workers_to_retry() {
+    let app = start().await;
+    let (id, result) = started(&app, json!({"status": "done"})).await;
+    let ticket = json!({"ticket": result["ticket"], "status": "done"});
+    let upkeep = app.postgres.connect().await;
+    upkeep.run("BEGIN; LOCK waxwing.jobs IN SHARE MODE").await;
+    for (line, body) in [
+        (format!("POST /v1/jobs/{id}/extend"), ticket.clone()),
+        (format!("POST /v1/jobs/{id}/finish"), ticket),
+        (WORK.to_owned(), json!({"queues": ["mail"], "results": [result]})),
+    ] {
+        let (status, answer) = app.http(Key::Mailer, &line, body).await;
+        assert_eq!((status, &answer["error"]["code"]), (503, &json!("database_busy")), "{line}");
+    }
+    upkeep.run("LOCK waxwing.queues").await;
+    let (status, answer) = app.http(Key::Mailer, "POST /v1/queues/mail/take", json!({})).await;
+    assert_eq!(status, 503, "{answer}");
+    upkeep.run("COMMIT").await;
+    work(&app, Key::Mailer, json!({"results": [result]})).await;
+    app.job(&id, "done").await;
+}
+
+#[tokio::test]
+async fn pause_of_sweeps_ends_no_ticket() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    sql.run(
+        r#"SELECT waxwing.queue_set('default', 'pulled', '{"pull": true, "timeout": 3}'),
+             waxwing._lock_queue('default', 'pushed'), waxwing._lock_queue('default', '_state:')"#,
+    )
+    .await;
+    // The seconds since the last sweep, and since the end of the ticket.
+    for (queue, swept, ended, expected) in [
+        ("pulled", 0.0, 0.0, "scheduled"),
+        ("pulled", 3.0, 1.0, "running"),
+        ("pulled", 25.0, 23.0, "running"),
+        ("pushed", 0.0, 0.0, "ready"),
+        ("pushed", 25.0, 12.0, "running"),
+        ("_state:", 7.0, 2.0, "running"),
+    ] {
+        let status = format!(
+            "DELETE FROM waxwing.jobs; DELETE FROM waxwing.last_sweep;
+            INSERT INTO waxwing.last_sweep (at) VALUES (now() - interval '{swept} s');
+            INSERT INTO waxwing.jobs (namespace, queue, status, ticket, kind, payload, ready_since, due)
+            VALUES ('default', '{queue}', 'running', gen_random_uuid(), 'k', '{{}}', now(),
+              now() - interval '{ended} s');
+            UPDATE waxwing.meta SET dispatcher = 'a', until = now() + '5 s';
+            SELECT waxwing._run_round('a', 5, ('{{}}', '{{}}', '{{}}', '{{}}'), true,
+              (0, '{{}}', '{{}}', '{{}}'), ('', ''));
+            SELECT status FROM waxwing.jobs"
+        );
+        assert_eq!(sql.text(&status).await, expected, "{queue} after {swept} s");
+    }
+}

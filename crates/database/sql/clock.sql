@@ -1,4 +1,4 @@
--- Repairs stored times after the database's clock was set back.
+-- Repairs stored times after the database's clock was set back, or the database was unusable.
 --
 -- Invariant: rounds and cron run only before `meta.until`. So that column shows how far ahead the
 -- clock was.
@@ -56,4 +56,44 @@ BEGIN
   UPDATE waxwing.jobs SET due = now() + waxwing._ticket_time(queue) WHERE id = ANY (array(
     SELECT id FROM waxwing.jobs WHERE status = 'running' AND due < now() + waxwing._ticket_time(queue)
       AND (with_pushed OR (waxwing._settings(namespace, queue)).pull) FOR UPDATE SKIP LOCKED));
+END $$;
+
+-- When a sweep has last committed, to half a second. Sweeps are at most 1 s apart while jobs run.
+CREATE TABLE IF NOT EXISTS waxwing.last_sweep (
+  one boolean PRIMARY KEY DEFAULT true CHECK (one),
+  at timestamptz NOT NULL
+) WITH (fillfactor = 20, vacuum_truncate = false);
+
+-- Precedes a sweep. Whatever has stopped the sweeps, such as a lock, may also have kept the holders
+-- of tickets from extending them. The pause begins with the last sweep or extension.
+--
+-- | holder | pause    | the ticket                                       |
+-- | worker | over 1 s | loses only 1 s                                   |
+-- | worker | over 5 s | lasts at least 15 s more, as retries are slower  |
+-- | node   | over 3 s | lasts at least 1 s more, as the node may be dead |
+CREATE OR REPLACE FUNCTION waxwing._excuse_pause() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  swept timestamptz := (SELECT at FROM waxwing.last_sweep WHERE one);
+  resumed timestamptz;
+BEGIN
+  IF now() BETWEEN swept AND swept + interval '500 ms' THEN
+    RETURN;
+  END IF;
+  -- The time counts only once workers can use these tables.
+  LOCK waxwing.jobs, waxwing.queues IN ROW EXCLUSIVE MODE;
+  resumed := clock_timestamp();
+  IF resumed - swept > interval '1 s' THEN
+    UPDATE waxwing.jobs j SET due = renewed.due FROM (
+      SELECT r.id, r.ticket, CASE
+        WHEN NOT q.pull THEN CASE WHEN pause > '3 s' THEN resumed + interval '1 s' END
+        WHEN pause > '5 s' THEN resumed + waxwing._ticket_time(r.queue)
+        ELSE r.due + pause - interval '1 s' END AS due
+      FROM waxwing.jobs r JOIN waxwing.queues q ON q.namespace = r.namespace AND q.name = r.queue,
+        LATERAL (SELECT resumed - greatest(swept,
+          CASE WHEN q.pull THEN r.due - q.timeout * interval '1 s' END)) p (pause)
+      WHERE r.status = 'running' AND r.due < resumed + interval '15 s'
+    ) renewed WHERE j.id = (SELECT id FROM waxwing.jobs
+      WHERE id = renewed.id AND ticket = renewed.ticket AND due < renewed.due FOR UPDATE SKIP LOCKED);
+  END IF;
+  INSERT INTO waxwing.last_sweep (at) VALUES (resumed) ON CONFLICT (one) DO UPDATE SET at = resumed;
 END $$;

@@ -282,7 +282,7 @@ CREATE OR REPLACE FUNCTION waxwing._work(
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
-SET lock_timeout = '100ms' AS $$
+SET enable_sort = off SET lock_timeout = '100ms' AS $$
 DECLARE
   again uuid[] := '{}';
   lost uuid[] := '{}';

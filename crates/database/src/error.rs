@@ -13,6 +13,7 @@ pub struct DatabaseError {
 }
 
 const MIGRATE: &str = "run: waxwing database migrate";
+const LOCKED: &str = "an open transaction holds this job, its key or its queue";
 const CHECK_SERVER: &str = "check that PostgreSQL runs, and the host and the port in the URL";
 
 impl DatabaseError {
@@ -39,6 +40,11 @@ impl DatabaseError {
 
     pub(crate) fn no_schema() -> Self {
         Self::new("database_schema", "the database has no current schema waxwing", MIGRATE)
+    }
+
+    /// Makes a lock timeout an error of the database. A worker takes a `conflict` as final.
+    pub fn for_worker(self) -> Self {
+        if self.message == LOCKED { Self { code: "database_busy", ..self } } else { self }
     }
 
     /// Whether the database works, and has refused the request.
@@ -86,8 +92,7 @@ impl DatabaseError {
             "WX503" => ("database_schema", own_hint),
             "WXCLU" => ("database_of_other_cluster", own_hint),
             "55P03" => {
-                let message = "an open transaction holds this job, its key or its queue";
-                return Self::new("conflict", message, "try again when the transaction has ended");
+                return Self::new("conflict", LOCKED, "try again when the transaction has ended");
             }
             "3F000" | "42883" | "42P01" => return Self::no_schema(),
             "28000" | "28P01" => {

@@ -233,7 +233,8 @@ impl Line {
             // Without the note, an idle node would not look for the jobs of this line.
             *self.next_note.lock() = now;
         }
-        let row = rows?.pop().ok_or_else(DatabaseError::no_schema)?;
+        let row = rows.map_err(DatabaseError::for_worker)?.pop();
+        let row = row.ok_or_else(DatabaseError::no_schema)?;
         count_results(work, &row);
         let queue: Option<String> = row.get("queue");
         let has_jobs = queue.is_some();

@@ -42,7 +42,7 @@ pub(super) fn routes() -> Router<Arc<HttpContext>> {
             let uri = request.uri().clone();
             let json = read(&context, request, TICKET).await?;
             let (id, _) = permitted_job(&context, &auth, &uri).await?;
-            call(&context, &auth, function(&auth), &[&id, &json]).await.map(respond)
+            call_for_worker(&context, &auth, function(&auth), &[&id, &json]).await.map(respond)
         }
     };
     Router::new()
@@ -101,7 +101,7 @@ async fn take(
 ) -> Result<Response, ApiError> {
     let queue = permitted_queue(&auth, request.uri())?;
     let json = read(&context, request, r#"{"count":1}"#).await?;
-    call(&context, &auth, "job_take", &[&queue, &json]).await.map(respond)
+    call_for_worker(&context, &auth, "job_take", &[&queue, &json]).await.map(respond)
 }
 
 /// The third part of the path.
@@ -164,9 +164,30 @@ pub(super) async fn call(
     arguments: &[&str],
 ) -> Result<String, ApiError> {
     context.broker.recheck_auth(auth)?;
+    Ok(call_in_namespace(context.database()?, auth, function, arguments).await?)
+}
+
+/// Like `call`, but a lock timeout has the status 503.
+async fn call_for_worker(
+    context: &HttpContext,
+    auth: &AuthContext,
+    function: &'static str,
+    arguments: &[&str],
+) -> Result<String, ApiError> {
+    context.broker.recheck_auth(auth)?;
+    let answer = call_in_namespace(context.database()?, auth, function, arguments).await;
+    Ok(answer.map_err(DatabaseError::for_worker)?)
+}
+
+async fn call_in_namespace(
+    database: &Database,
+    auth: &AuthContext,
+    function: &'static str,
+    arguments: &[&str],
+) -> Result<String, DatabaseError> {
     let all = std::iter::once(auth.namespace().as_str()).chain(arguments.iter().copied());
     let all: Vec<_> = all.map(Some).collect();
-    Ok(context.database()?.json_by(auth.principal().as_deref(), function, &all).await?)
+    database.json_by(auth.principal().as_deref(), function, &all).await
 }
 
 /// Like `call`, for a function that enqueues jobs.
