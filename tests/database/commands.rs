@@ -24,6 +24,7 @@ pattern = "30 2 * * *"
 zone = "Europe/Berlin"
 queue = "reports"
 kind = "build"
+overlap = false
 payload = { text = "it's a \\ and a \"" }
 "#;
 
@@ -88,6 +89,7 @@ async fn migration_applies_the_file_until_removed() {
     assert!(notices.contains("next times of nightly") && notices.contains("skips 02:30"));
     assert_eq!(sql.text("SELECT namespaces FROM waxwing.grants").await, "{shop,team-*}");
     assert_eq!(folder.json("cron list")[0]["namespace"], "shop");
+    assert_eq!(folder.json("cron list")[0]["overlap"], false);
     folder.run("job add mail welcome -n team-7", 0);
     assert_eq!(folder.json("queue list -n team-7")[0]["rate"], 0.5);
     let paused = folder.json("queue set mail --pause --attempts 3");
@@ -139,6 +141,9 @@ async fn commands_manage_queues_jobs_and_cron() {
     let next = &folder.json(&format!("{set} 0~3~*~*~* --zone Asia/Tokyo"))["next"];
     assert!(next[2].as_str().unwrap().ends_with("T03:00:00+09:00"), "{next}");
     assert!(folder.run("cron list", 0).0.contains("Asia/Tokyo"));
+    assert_eq!(folder.json("cron list")[0]["overlap"], true);
+    folder.run(&format!("{set} @daily --no-overlap"), 0);
+    assert_eq!(folder.json("cron list")[0]["overlap"], false);
     folder.run("cron remove nightly", 0);
     folder.fails("cron remove nightly", 1, "waxwing cron list");
 

@@ -203,3 +203,90 @@ async fn draining_dispatcher_finishes_its_calls() {
     tokio::join!(drain, meanwhile);
     assert_eq!(handler.until("q", 2, "kind").await, ["hold", "next"]);
 }
+
+#[tokio::test]
+async fn cron_without_overlap_awaits_its_last_job() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    let tick = "UPDATE waxwing.crons SET next_at = now();
+        SELECT waxwing._advance_cron(namespace, name, pattern, zone, NULL, NULL) FROM waxwing.crons;
+        SELECT count(*) FROM waxwing.jobs, waxwing.crons WHERE next_at > now()";
+    for (overlap, status, jobs) in [
+        (json!(false), "scheduled", "1"),
+        (json!(false), "ready", "1"),
+        (json!(false), "running", "1"),
+        (json!(false), "done", "2"),
+        (json!(false), "failed", "2"),
+        (json!(null), "running", "2"),
+    ] {
+        let entry = json!({"pattern": "* * * * *", "queue": "q", "kind": "k", "overlap": overlap});
+        sql.run(&format!("SELECT waxwing.cron_set('default', 'c', '{entry}')")).await;
+        sql.run(&format!("DELETE FROM waxwing.jobs; {tick}")).await;
+        sql.run(&format!("UPDATE waxwing.jobs SET status = '{status}'")).await;
+        assert_eq!(sql.text(tick).await, jobs, "{entry} after a job that is {status}");
+    }
+}
+
+#[tokio::test]
+async fn list_stores_what_single_jobs_would() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    sql.run(&format!("SET waxwing.traceparent = '00-{}-{}-01'", "1".repeat(32), "2".repeat(16)))
+        .await;
+    let stored = "SELECT concat_ws(' ', queue, grp, status, priority, kind, payload, key, once, budget,
+          waxwing._trace_of(id), round(extract(epoch FROM due - now()) / 3600), turn - min(turn) OVER ())
+        FROM waxwing.jobs ORDER BY id";
+    let long = |bytes| "x".repeat(bytes);
+    for (job, is_one_statement) in [
+        (json!({"kind": "k"}), true),
+        (json!({"kind": 7, "payload": null, "group": null, "key": null, "after": null}), true),
+        (json!({"kind": "k", "payload": "a\"\\u0000", "group": "g", "priority": -3}), true),
+        (json!({"kind": long(255), "payload": [1.5], "group": long(1024), "after": "2h"}), true),
+        (json!({"kind": "k", "run_at": "2001-01-01T00:00:00Z", "after": 0}), true),
+        (json!({"kind": "k", "run_at": "2101-01-01T00:00:00Z", "after": 5}), true),
+        (json!({"kind": "k", "key": "a"}), false),
+        (json!({"kind": "k", "once": "a"}), false),
+        (json!({"kind": "k", "queue": "other"}), false),
+        (json!({"kind": "k", "after": "soon"}), false),
+        (json!({"kind": "k", "priority": 1.5}), false),
+        (json!({"kind": "k", "group": long(1025)}), false),
+        (json!({"kind": "k", "payload": long(256 << 10)}), false),
+        (json!({"kind": long(256)}), false),
+        (json!({"kind": ""}), false),
+        (json!({}), false),
+        (json!([]), false),
+        (json!(null), false),
+    ] {
+        let list = json!([{"kind": "first"}, job]);
+        let outcome = async |add: &str| {
+            sql.run("DELETE FROM waxwing.jobs").await;
+            sql.try_column(&format!("SELECT count(*) > 0 FROM ({add} OFFSET 0) a; {stored}")).await
+        };
+        let singly = format!(
+            "SELECT waxwing._enqueue_json('default', 'q', job, '{{}}')
+            FROM json_array_elements('{list}') job"
+        );
+        let expected = outcome(&singly).await;
+        let add = format!("SELECT waxwing.job_add('default', 'q', '{list}')");
+        assert_eq!(outcome(&add).await, expected, "{:.100}", job.to_string());
+        let at_once =
+            format!("SELECT ids FROM waxwing._enqueue_list('default', 'q', '{list}', NULL)");
+        let has_ids = sql.try_column(&at_once).await.is_ok_and(|ids| ids != [""]);
+        assert_eq!(has_ids, is_one_statement, "{:.100}", job.to_string());
+    }
+}
+
+#[tokio::test]
+async fn enqueue_warns_once_without_a_dispatcher() {
+    let postgres = Postgres::start().await;
+    let log = postgres.data().with_file_name("postgres.log");
+    for (until, warnings) in [("now()", 0), ("NULL", 1), ("now() - interval '2 min'", 2)] {
+        let enqueue = format!(
+            "UPDATE waxwing.meta SET until = {until};
+            SELECT waxwing.enqueue('q', 'k') FROM generate_series(1, 3)"
+        );
+        postgres.connect().await.run(&enqueue).await;
+        let log = std::fs::read_to_string(&log).unwrap();
+        assert_eq!(log.matches("so jobs wait").count(), warnings, "{until}: {log}");
+    }
+}

@@ -60,7 +60,8 @@ DECLARE
   b waxwing.batches := waxwing._batch(waxwing._granted(namespace), id::text);
   job json;
   job_id bigint;
-  added bigint[] := '{}';
+  ids bigint[];
+  queues text[];
 BEGIN
   IF json_typeof(jobs) IS DISTINCT FROM 'array' THEN
     PERFORM waxwing._refuse(400, 'jobs is not a list',
@@ -72,20 +73,24 @@ BEGIN
     PERFORM waxwing._refuse(409, format('the batch %s has ended', b.id),
       'add jobs in the transaction that creates the batch, or in one of its jobs');
   END IF;
-  FOR job IN SELECT json_array_elements(jobs) LOOP
-    IF job->>'key' IS NOT NULL THEN
-      PERFORM waxwing._refuse(400, 'a job of a batch has a key', 'remove the key, or use once');
-    END IF;
-    job_id := waxwing._enqueue_json(b.namespace, job->>'queue', job, '{queue}');
-    -- With a known `once`, the id is that of an older job.
-    IF job_id = currval('waxwing.jobs_id_seq') THEN
-      added := added || job_id;
-    END IF;
-  END LOOP;
-  UPDATE waxwing.jobs j SET budget = -1 WHERE j.id = ANY (added);
-  INSERT INTO waxwing.tracked_jobs (job, batch) SELECT unnest(added), b.id;
-  INSERT INTO waxwing.batch_changes (batch, total, queues)
-  VALUES (b.id, cardinality(added), array(SELECT DISTINCT json_array_elements(jobs)->>'queue'));
+  SELECT * INTO ids, queues FROM waxwing._enqueue_list(b.namespace, NULL, jobs, with_budget => -1);
+  IF ids IS NULL THEN
+    ids := '{}';
+    FOR job IN SELECT json_array_elements(jobs) LOOP
+      IF job->>'key' IS NOT NULL THEN
+        PERFORM waxwing._refuse(400, 'a job of a batch has a key', 'remove the key, or use once');
+      END IF;
+      job_id := waxwing._enqueue_json(b.namespace, job->>'queue', job, '{queue}');
+      -- With a known `once`, the id is that of an older job.
+      IF job_id = currval('waxwing.jobs_id_seq') THEN
+        ids := ids || job_id;
+      END IF;
+    END LOOP;
+    UPDATE waxwing.jobs j SET budget = -1 WHERE j.id = ANY (ids);
+    queues := array(SELECT DISTINCT json_array_elements(jobs)->>'queue');
+  END IF;
+  INSERT INTO waxwing.tracked_jobs (job, batch) SELECT unnest(ids), b.id;
+  INSERT INTO waxwing.batch_changes (batch, total, queues) VALUES (b.id, cardinality(ids), queues);
 END $$;
 
 -- Refuses a job that `_end_batch` could not enqueue. An error there would stop each round.
@@ -111,7 +116,7 @@ DECLARE
   batch bigint;
 BEGIN
   namespace := waxwing._granted(namespace);
-  PERFORM waxwing._check_text('value of once', once, 0, 1024);
+  PERFORM waxwing._check_text('value of once', once, 0, 1024), waxwing._warn_without_dispatcher();
   IF json_typeof(then_job) <> 'null' THEN
     PERFORM waxwing._check_then(then_job);
     then_job := waxwing._with_trace(then_job);

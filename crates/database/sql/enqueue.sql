@@ -15,6 +15,17 @@ BEGIN
   PERFORM waxwing._delete_trace(job);
 END $$;
 
+-- PostgreSQL inlines these two tests. The `_check` functions name the fault of a job that fails them.
+CREATE OR REPLACE FUNCTION waxwing._is_name(name text) RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT octet_length(name) <= 64 AND name COLLATE "C" ~ '^[A-Za-z0-9.-][A-Za-z0-9._-]*$'
+$$;
+
+CREATE OR REPLACE FUNCTION waxwing._fits(kind text, grp text, payload json)
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT octet_length(kind) BETWEEN 1 AND 255 AND octet_length(grp) <= 1024
+    AND octet_length(payload::text) <= 262144
+$$;
+
 CREATE OR REPLACE FUNCTION waxwing._enqueue(
   in_namespace text, in_queue text, of_kind text, data json, in_group text, run_at timestamptz,
   rank integer, with_key text, with_once text
@@ -26,15 +37,20 @@ DECLARE
   keys integer;
   job bigint;
 BEGIN
-  PERFORM waxwing._check_name('queue', in_queue), waxwing._check_text('kind', of_kind, 1, 255),
-    waxwing._check_text('group', in_group, 0, 1024), waxwing._check_text('key', with_key, 0, 1024),
-    waxwing._check_text('value of once', with_once, 0, 1024), waxwing._check_payload(data);
-  IF with_key IS NOT NULL AND with_once IS NOT NULL THEN
-    PERFORM waxwing._refuse(400, 'the job has both key and once',
-      'use key to replace a waiting job, or once to ignore a second job');
-  END IF;
   in_group := coalesce(in_group, '');
   data := coalesce(data, 'null');
+  IF (waxwing._is_name(in_queue) AND waxwing._fits(of_kind, in_group, data)
+    AND strpos(data::text, '\u0000') = 0 AND (with_key IS NULL OR with_once IS NULL)
+    AND octet_length(coalesce(with_key, with_once, '')) <= 1024) IS NOT TRUE
+  THEN
+    PERFORM waxwing._check_name('queue', in_queue), waxwing._check_text('kind', of_kind, 1, 255),
+      waxwing._check_text('group', in_group, 0, 1024), waxwing._check_text('key', with_key, 0, 1024),
+      waxwing._check_text('value of once', with_once, 0, 1024), waxwing._check_payload(data);
+    IF with_key IS NOT NULL AND with_once IS NOT NULL THEN
+      PERFORM waxwing._refuse(400, 'the job has both key and once',
+        'use key to replace a waiting job, or once to ignore a second job');
+    END IF;
+  END IF;
   rank := coalesce(rank, 0);
   IF with_key IS NOT NULL THEN
     keys := coalesce(nullif(current_setting('waxwing.keys', true), ''), '0');
@@ -72,12 +88,28 @@ BEGIN
   RETURN job;
 END $$;
 
+-- A session looks for the dispatcher, and warns, once in a minute at most.
+CREATE OR REPLACE FUNCTION waxwing._warn_without_dispatcher() RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  minute text := floor(date_part('epoch', now()) / 60);
+BEGIN
+  IF current_setting('waxwing.checked_minute', true) = minute THEN
+    RETURN;
+  END IF;
+  minute := set_config('waxwing.checked_minute', minute, false);
+  IF NOT EXISTS (SELECT FROM waxwing.meta WHERE until > now() - interval '1 min') THEN
+    RAISE WARNING 'no node of Waxwing has used this database for a minute, so jobs wait'
+    USING HINT = 'start the nodes with the setting database.url, and run: waxwing status';
+  END IF;
+END $$;
+
 CREATE OR REPLACE FUNCTION waxwing.enqueue(
   queue text, kind text, payload json DEFAULT '{}', grp text DEFAULT '',
   run_at timestamptz DEFAULT NULL, priority integer DEFAULT 0, key text DEFAULT NULL,
   once text DEFAULT NULL, namespace text DEFAULT NULL
 ) RETURNS bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
+  PERFORM waxwing._warn_without_dispatcher();
   RETURN waxwing._enqueue(
     waxwing._granted(namespace), queue, kind, payload, grp, run_at, priority, key, once);
 END $$;
@@ -121,8 +153,71 @@ BEGIN
     (job->>'priority')::integer, job->>'key', job->>'once');
 END $$;
 
+DO $$
+BEGIN
+  IF to_regtype('waxwing.listed_job') IS NULL THEN
+    CREATE TYPE waxwing.listed_job AS (queue text, kind text, payload json, "group" text,
+      run_at text, after text, priority text, key text, once text);
+  END IF;
+END $$;
+
+-- Enqueues a list in one statement, and returns the ids in its order. Without `in_queue`, each job
+-- names its queue. The caller has run `_check_zero`. Adds nothing and returns NULL if a job has a
+-- `key`, a `once` or a fault, so that the caller uses `_enqueue_json`.
+CREATE OR REPLACE FUNCTION waxwing._enqueue_list(
+  in_namespace text, in_queue text, list json, with_budget integer,
+  OUT ids bigint[], OUT queues text[]
+) LANGUAGE plpgsql SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  known text[] := '{kind,payload,group,run_at,after,priority,key,once}'::text[]
+    || CASE WHEN in_queue IS NULL THEN '{queue}'::text[] END;
+  defaults waxwing.listed_job;
+  trace text;
+BEGIN
+  IF EXISTS (
+    SELECT FROM (
+      SELECT json_object_keys(CASE json_typeof(job) WHEN 'object' THEN job ELSE '{"":0}' END)
+      FROM json_array_elements(list) job) members (name)
+    WHERE name <> ALL (known)
+  ) THEN
+    RETURN;
+  END IF;
+  defaults.queue := in_queue;
+  defaults.payload := '{}';
+  WITH listed AS (
+    SELECT queue, kind, coalesce(payload, 'null') AS payload, coalesce("group", '') AS grp, run_at,
+      after, priority, key IS NULL AND once IS NULL AS is_plain
+    FROM json_populate_recordset(defaults, list)
+  ), checked AS (
+    SELECT array_agg(queue) AS queues FROM (
+      SELECT queue, bool_and((is_plain AND waxwing._fits(kind, grp, payload)) IS TRUE) AS is_valid
+      FROM listed GROUP BY queue) named
+    HAVING bool_and((is_valid AND waxwing._is_name(queue)) IS TRUE)
+  ), added AS (
+    INSERT INTO waxwing.jobs (namespace, queue, grp, status, priority, due, kind, payload, budget)
+    SELECT in_namespace, queue, grp,
+      CASE WHEN starts > clock_timestamp() THEN 'scheduled' ELSE 'ready' END,
+      coalesce(priority::integer, 0), greatest(starts, clock_timestamp()), kind, payload, with_budget
+    FROM (
+      SELECT *, greatest(run_at::timestamptz,
+        CASE WHEN after IS NOT NULL THEN clock_timestamp() + waxwing._after(after) END) AS starts
+      FROM listed WHERE EXISTS (TABLE checked)) timed
+    RETURNING id
+  )
+  SELECT (SELECT array_agg(id) FROM added), (TABLE checked) INTO ids, queues;
+  IF ids IS NOT NULL THEN
+    trace := waxwing._traceparent();
+    INSERT INTO waxwing.job_traces SELECT unnest(ids), trace WHERE trace IS NOT NULL
+    ON CONFLICT ON CONSTRAINT job_traces_pkey DO UPDATE SET traceparent = trace;
+    PERFORM waxwing._wake('jobs');
+  END IF;
+END $$;
+
+ALTER TABLE waxwing.crons
+  ADD IF NOT EXISTS overlap boolean NOT NULL DEFAULT true, ADD IF NOT EXISTS last_job bigint;
+
 -- Enqueues the job of a cron entry that is due, and stores its next time. Does nothing if the
--- entry has changed or is not due any more.
+-- entry has changed or is not due any more. Without `overlap`, the last job must have ended.
 CREATE OR REPLACE FUNCTION waxwing._advance_cron(
   in_namespace text, entry text, with_pattern text, with_zone text, next_ms bigint, fault text
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -135,10 +230,13 @@ BEGIN
     AND (next_at IS NULL OR next_at <= now() AND next_at < following)
   FOR UPDATE;
   IF FOUND THEN
-    UPDATE waxwing.crons SET next_at = following, error = fault
-    WHERE namespace = in_namespace AND name = entry;
-    IF c.next_at IS NOT NULL THEN
-      PERFORM waxwing._enqueue(c.namespace, c.queue, c.kind, c.payload, '', NULL, 0, NULL, NULL);
+    IF c.next_at IS NOT NULL AND (c.overlap OR (
+      SELECT (queue, kind) = (c.queue, c.kind) AND status NOT IN ('done', 'failed')
+      FROM waxwing.jobs WHERE id = c.last_job) IS NOT TRUE)
+    THEN
+      c.last_job := waxwing._enqueue(c.namespace, c.queue, c.kind, c.payload, '', NULL, 0, NULL, NULL);
     END IF;
+    UPDATE waxwing.crons SET next_at = following, error = fault, last_job = c.last_job
+    WHERE namespace = in_namespace AND name = entry;
   END IF;
 END $$;

@@ -134,15 +134,22 @@ END $$;
 
 CREATE OR REPLACE FUNCTION waxwing.job_add(namespace text, queue text, jobs text)
 RETURNS json LANGUAGE plpgsql SET lock_timeout = '1s' AS $$
+DECLARE
+  list json;
+  count integer;
+  ids bigint[];
 BEGIN
   PERFORM waxwing._check_name('namespace', namespace), waxwing._check_name('queue', queue),
     waxwing._check_zero(jobs);
-  IF json_array_length(jobs::json) > 1000 THEN
+  list := jobs;
+  count := json_array_length(list);
+  IF count > 1000 THEN
     PERFORM waxwing._refuse(413, 'the list has more than 1,000 jobs', 'send several lists');
+  ELSIF count > 1 THEN
+    ids := (waxwing._enqueue_list(namespace, queue, list, with_budget => NULL)).ids;
   END IF;
-  RETURN to_json(array(
-    SELECT waxwing._enqueue_json(namespace, queue, job, '{}')
-    FROM json_array_elements(jobs::json) job));
+  RETURN to_json(coalesce(ids, array(
+    SELECT waxwing._enqueue_json(namespace, queue, job, '{}') FROM json_array_elements(list) job)));
 END $$;
 
 CREATE OR REPLACE FUNCTION waxwing._job_json(j waxwing.jobs, with_payload boolean)
@@ -241,7 +248,7 @@ CREATE OR REPLACE FUNCTION waxwing.cron_list(in_namespace text)
 RETURNS json LANGUAGE sql STABLE AS $$
   SELECT coalesce(json_agg(listed), '[]') FROM (
     SELECT namespace, name, pattern, zone, waxwing._time(next_at) AS next_at, queue, kind, payload,
-      app, error
+      overlap, app, error
     FROM waxwing.crons WHERE namespace = coalesce(in_namespace, namespace) ORDER BY namespace, name
   ) listed
 $$;
@@ -254,15 +261,15 @@ DECLARE
 BEGIN
   PERFORM waxwing._check_zero(settings);
   PERFORM waxwing._check_name('namespace', in_namespace), waxwing._check_name('name', entry),
-    waxwing._check_members('the entry', s, '{namespace,name,pattern,zone,queue,kind,payload}'),
+    waxwing._check_members('the entry', s, '{namespace,name,pattern,zone,queue,kind,payload,overlap}'),
     waxwing._check_name('queue', s->>'queue'), waxwing._check_text('kind', s->>'kind', 1, 255),
     waxwing._check_text('pattern', s->>'pattern', 1, 255), waxwing._check_payload(s->'payload');
-  INSERT INTO waxwing.crons AS c (namespace, name, pattern, zone, queue, kind, payload)
+  INSERT INTO waxwing.crons AS c (namespace, name, pattern, zone, queue, kind, payload, overlap)
   VALUES (in_namespace, entry, s->>'pattern', coalesce(s->>'zone', 'UTC'), s->>'queue', s->>'kind',
-    coalesce(s->'payload', '{}'))
+    coalesce(s->'payload', '{}'), (s->>'overlap')::boolean IS NOT FALSE)
   ON CONFLICT (namespace, name) DO UPDATE
   SET pattern = excluded.pattern, zone = excluded.zone, queue = excluded.queue,
-    kind = excluded.kind, payload = excluded.payload, error = NULL,
+    kind = excluded.kind, payload = excluded.payload, overlap = excluded.overlap, error = NULL,
     next_at = CASE WHEN (c.pattern, c.zone) = (excluded.pattern, excluded.zone) AND c.error IS NULL
       THEN c.next_at END;
   PERFORM waxwing._audit(in_namespace, 'cron_set',
@@ -435,6 +442,27 @@ RETURNS json LANGUAGE sql SET jit = off AS $$
       FROM (SELECT q FROM queues WHERE q->>'pull' = 'true' AND q->>'paused' = 'false' AND oldest > 15
         ORDER BY oldest DESC LIMIT 20) late,
         unnest(waxwing._unknown_kinds(q->>'namespace', q->>'name')) kind LIMIT 20),
+    -- The limit may be that of the queue, of a group, of the handler or of the workers.
+    'full_queues', array(
+      SELECT json_build_object('namespace', j.namespace, 'queue', j.queue, 'id', j.id, 'kind', j.kind,
+        'running_seconds', round(extract(epoch FROM now() - j.started)))
+      FROM queues, LATERAL (
+        SELECT namespace, queue, id, kind, (reply->>'at')::timestamptz AS started FROM waxwing.jobs
+        WHERE queue = q->>'name' COLLATE "C" AND namespace = q->>'namespace' COLLATE "C"
+          AND status = 'running' ORDER BY started, id LIMIT 1) j
+      WHERE oldest >= 60 AND q->>'paused' = 'false' AND NOT waxwing._is_state(q->>'name')
+        AND (q->>'rate' IS NULL OR (q->>'running')::bigint >= (q->>'concurrency')::bigint)
+        AND j.started <= now() - interval '1 min'
+      ORDER BY oldest DESC LIMIT 20),
+    'failed_timers', array(
+      SELECT json_build_object('namespace', j.namespace, 'topic', j.grp, 'id', j.id, 'event', j.kind,
+        'error', j.error)
+      FROM queues, LATERAL (
+        SELECT namespace, grp, id, kind, error, key, due FROM waxwing.jobs
+        WHERE queue = q->>'name' COLLATE "C" AND namespace = q->>'namespace' COLLATE "C"
+          AND status = 'failed' ORDER BY due DESC LIMIT 10000) j
+      WHERE waxwing._is_state(q->>'name') AND q->>'failed' <> '0' AND j.key IS NOT NULL
+      ORDER BY j.due DESC LIMIT 20),
     'unsafe_watches', waxwing._unsafe_watches(in_namespace),
     'restore_steps', CASE WHEN in_namespace IS NULL THEN waxwing.restore_steps() ELSE '[]' END,
     'oldest_transaction', (

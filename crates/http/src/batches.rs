@@ -102,6 +102,8 @@ async fn permitted_body(
             "call waxwing.enqueue_batch in SQL, or let a job of the batch add the others",
         ));
     }
-    check_queues(auth, &jobs.into_iter().chain(then).map(|job| job.queue).collect::<Vec<_>>())?;
+    let mut queues: Vec<_> = jobs.into_iter().chain(then).map(|job| job.queue).collect();
+    queues.dedup();
+    check_queues(auth, &queues)?;
     Ok(json)
 }

@@ -54,6 +54,9 @@ struct SetArgs {
     /// The data of the jobs.
     #[arg(long, value_name = "JSON", default_value = "{}", value_parser = payload)]
     payload: Box<RawValue>,
+    /// Skip a time while the entry's last job still waits or runs.
+    #[arg(long)]
+    no_overlap: bool,
 }
 
 /// The next times of a valid entry, by the clock of this machine.
@@ -108,6 +111,7 @@ async fn set(args: &SetArgs, database: &Database, globals: &Globals) -> anyhow::
     let preview = Preview::of(&args.name, &args.pattern, &args.zone).map_err(Usage)?;
     let namespace = namespace(database, globals).await?;
     let entry = object!(args: namespace = namespace, name, pattern, zone, queue, kind, payload);
+    let entry = entry.with("overlap", &!args.no_overlap);
     let text = serde_json::to_string(&entry)?;
     database.json("cron_set", &[namespace.as_str(), &args.name, &text].map(Some)).await?;
     if globals.wants_json() {

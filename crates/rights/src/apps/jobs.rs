@@ -33,6 +33,8 @@ pub struct CronEntry {
     pub queue: String,
     pub kind: String,
     pub payload: Value,
+    /// Whether the entry adds a job while its last one still waits or runs.
+    pub overlap: bool,
     /// The line of the pattern.
     #[serde(skip)]
     pub line: usize,
@@ -61,6 +63,7 @@ pub(super) struct RawCron {
     queue: Spanned<String>,
     kind: Spanned<String>,
     payload: Option<toml::Value>,
+    overlap: Option<bool>,
 }
 
 impl Reader<'_> {
@@ -108,6 +111,7 @@ impl Reader<'_> {
             queue: raw.queue.into_inner(),
             kind: raw.kind.into_inner(),
             payload: payload.unwrap_or_else(|| serde_json::json!({})),
+            overlap: raw.overlap.unwrap_or(true),
         });
     }
 
@@ -198,7 +202,7 @@ mod tests {
         assert_eq!((app.queues[0].rate, app.queues[0].timeout), (Some(0.5), Some(120.0)));
         let expected = json!([{
             "name": "n", "namespace": "shop", "pattern": "0 3 * * *", "zone": "UTC", "queue": "q",
-            "kind": "build", "payload": { "on": ["2027-01-31"] },
+            "kind": "build", "payload": { "on": ["2027-01-31"] }, "overlap": true,
         }]);
         assert_eq!(json!(app.crons), expected);
     }
