@@ -7,6 +7,8 @@ use cluster_tests::wait::{eventually, within};
 use serde_json::{Value, json};
 use waxwing_config::{Config, Secret};
 
+use crate::app::{App, Key};
+
 async fn send(node: &TestNode, line: &str, body: &str) -> (u16, Value) {
     let headers = "content-type: application/json\r\n";
     let request = http::request(node.bound().http.unwrap(), line, headers, body);
@@ -93,4 +95,41 @@ async fn operator_sees_and_retries_a_failed_job() {
     postgres.stop();
     until_status(&node, "the database is down", |it| has_problem(it, "database_failing")).await;
     assert_eq!(send(&node, "GET /status/jobs", "").await.1["error"]["code"], "database_down");
+}
+
+#[tokio::test]
+async fn tenant_sees_its_stuck_and_dropped_work() {
+    let app = App::start().await;
+    app.set_queue("mail", json!({"pull": true, "timeout": 900})).await;
+    app.sql
+        .run(
+            r#"SELECT waxwing.enqueue('mail', kind) FROM unnest('{hung,newer,waiting}'::text[]) kind;
+            SELECT waxwing.take('mail', 2);
+            UPDATE waxwing.jobs SET due = now() - interval '2 min' WHERE kind = 'waiting';
+            UPDATE waxwing.jobs SET reply = json_build_object('at', now() - interval '5 min')
+            WHERE kind = 'hung';
+            INSERT INTO waxwing.jobs (namespace, queue, grp, status, due, kind, payload, key, error)
+            SELECT 'default', '_state:game', 'game:1', 'failed', now() + '1 d', kind, '{}', key, 'no'
+            FROM (VALUES ('tick', 'tick'), ('move', NULL)) events (kind, key);
+            INSERT INTO waxwing.outbox (namespace, topic, event, payload, size)
+            SELECT namespace, namespace || ':big', 'e', to_json(repeat('x', 2000000)), 1
+            FROM unnest('{default,other,default}'::text[]) namespace"#,
+        )
+        .await;
+    let messages = async |key| {
+        let (_, status) = app.http(key, "GET /status", Value::Null).await;
+        let problems = status["problems"].as_array().unwrap().iter();
+        problems.map(|it| format!("{}: {}\n", it["code"], it["message"])).collect::<String>()
+    };
+    let expected = [
+        "the job 1 of the kind `hung` has run for 5 minutes",
+        "the timer `tick` of the topic `game:1` in the namespace default has failed",
+        "2 messages of the outbox in the namespace default, the last for the topic `default:big`: the payload",
+    ];
+    let seen = eventually("the status has all three problems", async || {
+        let seen = messages(Key::Meter).await;
+        if expected.iter().all(|it| seen.contains(it)) { Ok(seen) } else { Err(seen) }
+    })
+    .await;
+    assert!(!seen.contains("other:big") && !seen.contains("`move`"), "{seen}");
 }

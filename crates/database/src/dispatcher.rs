@@ -27,6 +27,7 @@ use crate::events::Events;
 use crate::idle::{self, Idleness};
 use crate::instances::{self, Instances, ThroughDatabase};
 use crate::jobs::QueueName;
+use crate::outbox::{DroppedMessages, RecentDrops};
 use crate::pool::CONNECTIONS_MIN;
 use crate::workers::Workers;
 use crate::{
@@ -81,6 +82,7 @@ pub struct DispatcherReport {
     pub unserved: Vec<UnservedQueue>,
     /// The namespace and the name of a queue whose slow jobs may have made pages wait.
     pub crowding: Option<(String, String)>,
+    pub dropped: Vec<DroppedMessages>,
     /// The nodes of other instances.
     pub unlinked: Vec<String>,
     pub refuses_leases: bool,
@@ -111,6 +113,7 @@ pub(crate) struct Shared {
     pub(crate) new_messages: Notify,
     /// Locked while published messages are still in the outbox.
     pub(crate) publishing: tokio::sync::Mutex<()>,
+    pub(crate) drops: Mutex<RecentDrops>,
     pub(crate) calls: AtomicU64,
     is_draining: AtomicBool,
     pub(crate) idleness: Mutex<Idleness>,
@@ -151,6 +154,7 @@ impl Dispatcher {
             new_jobs: Notify::new(),
             new_messages: Notify::new(),
             publishing: tokio::sync::Mutex::default(),
+            drops: Mutex::default(),
             calls: AtomicU64::new(0),
             is_draining: AtomicBool::new(false),
             idleness: Mutex::default(),
@@ -235,6 +239,7 @@ impl Dispatcher {
             crowding: (state.crowding.clone())
                 .filter(|(_, at)| now.since(*at) < CROWDING_TIME)
                 .map(|(name, _)| (name.namespace, name.queue)),
+            dropped: self.0.drops.lock().current(now),
             unlinked: view.others.clone(),
             refuses_leases: view.refuses_leases,
             overview: state.overview.clone(),

@@ -6,16 +6,18 @@
 //! - A row is deleted only when the cluster has confirmed its message. If history keeps the
 //!   message, a second node has it too, unless this node is alone.
 //! - A batch that was not deleted returns with the same rows, so its messages have the same keys.
-//! - A row that can never be published is logged and deleted, so it blocks no other row.
+//! - A row that can never be published is reported and deleted, so it blocks no other row.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::sleep;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 use waxwing_base::traceparent;
-use waxwing_base::types::Namespace;
+use waxwing_base::types::{Namespace, Time};
 use waxwing_pubsub::{Messages, MessagesBuilder, OnceKey};
 use waxwing_router::EnqueuedPublish;
 use waxwing_runtime::log;
@@ -31,6 +33,10 @@ const NEXT: &str = "SELECT id, namespace, topic, event, payload::text, old::text
     FROM waxwing._next_batch($1, $2, $3, $4)";
 /// Size limit of the messages that are published together.
 const RUN_BYTES_MAX: usize = 64 << 10;
+/// How long a node reports a namespace after its last dropped message.
+const DROP_TIME: Duration = Duration::from_hours(1);
+/// The number of namespaces whose dropped messages a node reports.
+const DROPS_MAX: usize = 20;
 
 pub(crate) async fn run(shared: Arc<Shared>) {
     let mut pause = POLL_MIN;
@@ -150,7 +156,7 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
     }
     let published = messages.len().saturating_sub(dropped.count) as u64;
     metrics::counter!(names::OUTBOX_MESSAGES, "reason" => "published").increment(published);
-    dropped.report();
+    dropped.report(shared);
     if let Some(slow) = confirmed.into_iter().find_map(|published| published.slow) {
         waxwing_router::pace(slow).await;
     }
@@ -200,19 +206,57 @@ fn read<'a>(shared: &Shared, row: &'a Row) -> Result<Vec<Message<'a>>, String> {
 #[derive(Debug, Default)]
 struct Dropped {
     count: usize,
-    first: Option<(String, String, String)>,
+    by_namespace: RecentDrops,
 }
 
 impl Dropped {
     fn add(&mut self, count: usize, namespace: &str, topic: &str, why: String) {
         self.count += count;
-        self.first
-            .get_or_insert_with(|| (namespace.to_owned(), topic.chars().take(100).collect(), why));
+        let (namespace, topic) = (namespace.to_owned(), topic.chars().take(100).collect());
+        let dropped = DroppedMessages { namespace, count: count as u64, topic, reason: why };
+        self.by_namespace.add(dropped, Time::ZERO);
     }
 
-    fn report(self) {
-        let Self { count, first: Some((namespace, topic, why)) } = self else { return };
+    fn report(self, shared: &Shared) {
+        let Self { count, by_namespace: RecentDrops(all) } = self;
+        let Some((DroppedMessages { namespace, topic, reason, .. }, _)) = all.front() else {
+            return;
+        };
         metrics::counter!(names::OUTBOX_MESSAGES, "reason" => "dropped").increment(count as u64);
-        log::warn!(count, %namespace, %topic, "dropped messages of the outbox: {why}");
+        log::warn!(count, %namespace, %topic, "dropped messages of the outbox: {reason}");
+        let (mut drops, now) = (shared.drops.lock(), shared.deps.clock.now());
+        all.into_iter().for_each(|(dropped, _)| drops.add(dropped, now));
+    }
+}
+
+/// The messages that a node has dropped in one namespace, with the topic and reason of the last.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DroppedMessages {
+    /// For a watch, this can be a template.
+    pub namespace: String,
+    pub count: u64,
+    pub topic: String,
+    pub reason: String,
+}
+
+/// One entry for each namespace, the latest at the end. A new one displaces the oldest.
+#[derive(Debug, Default)]
+pub(crate) struct RecentDrops(VecDeque<(DroppedMessages, Time)>);
+
+impl RecentDrops {
+    fn add(&mut self, mut dropped: DroppedMessages, now: Time) {
+        self.0.retain(|(_, at)| now.since(*at) < DROP_TIME);
+        let known = self.0.iter().position(|(it, _)| it.namespace == dropped.namespace);
+        if let Some((earlier, _)) = known.and_then(|place| self.0.remove(place)) {
+            dropped.count += earlier.count;
+        } else if self.0.len() == DROPS_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back((dropped, now));
+    }
+
+    pub(crate) fn current(&self, now: Time) -> Vec<DroppedMessages> {
+        let current = self.0.iter().filter(|(_, at)| now.since(*at) < DROP_TIME);
+        current.map(|(dropped, _)| dropped.clone()).collect()
     }
 }

@@ -46,6 +46,12 @@ pub(super) fn started(parts: &Parts) {
             "the access file has no key and no issuer, so it admits no client; create a key: waxwing key create --file FILE"
         );
     }
+    let policy = parts.broker.authenticator().policy();
+    if parts.dispatcher.is_none() && policy.is_some_and(|policy| policy.needs_database()) {
+        log::warn!(
+            "this node runs no jobs and no events, although the application's file has them; set database.url"
+        );
+    }
     let has_users = parts.broker.authenticator().accepts_tokens();
     if let Some(dir) = &config.node.data_dir {
         log::info!(path = %dir.display(), "the data directory");

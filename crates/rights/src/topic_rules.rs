@@ -336,6 +336,10 @@ impl TopicRules {
         self.rules.iter().any(|rule| rule.handler.is_some())
     }
 
+    pub(crate) fn have_state(&self) -> bool {
+        self.raw().any(|raw| raw.state == Some(true))
+    }
+
     /// Returns an error if a rule has `state`, and none of its topics has a handler.
     pub(super) fn check_state_handlers(&self) -> Result<(), String> {
         let lacks_handler = |rule: &&RawTopicRule| {

@@ -104,6 +104,12 @@ problem_codes! {
     QUEUE_UNSERVED = Warning "queue_unserved",
         "Jobs or events wait in a queue that has no handler or no worker, or whose handler is down.",
         "Start the worker or the handler. In `waxwing.app.toml`, set the app's `handler`, or give the queue `pull = true` and run `waxwing database migrate`. A queue `_state:PREFIX` has the events of topics with state, and uses their handler.";
+    QUEUE_FULL = Warning "queue_full",
+        "All slots of a queue are in use, a job has waited for a minute, and another one has run for that long.",
+        "Run `waxwing job show ID` for the running job. Restart its worker if it hangs. Otherwise raise the `concurrency` of the queue.";
+    NO_DATABASE = Warning "no_database",
+        "The application's file has queues, cron entries or topics with state, but this node has no database. It runs no jobs and no events.",
+        "Give the node a `database.url`, and restart it.";
     JOBS_FAILED = Warning "jobs_failed",
         "The database has 10 or more failed jobs. They get no further attempt.",
         "Run `waxwing job errors`, and correct the cause. Then run `waxwing job retry --all`, or `waxwing job delete --status failed`.";
@@ -113,6 +119,9 @@ problem_codes! {
     TOPIC_BLOCKED = Warning "topic_blocked",
         "An event of a topic with state has failed, and waits for its next attempt. The topic's later events wait behind it.",
         "Run `waxwing state show TOPIC` for the error. Correct the handler and run `waxwing job retry ID`, or drop the event with `waxwing job cancel ID`.";
+    TIMER_FAILED = Warning "timer_failed",
+        "A timer of a topic with state has failed, and gets no further attempt. A timer that sets itself again has stopped.",
+        "Run `waxwing state show TOPIC` for the error. Correct the handler and run `waxwing job retry ID`, or drop the timer with `waxwing job cancel ID`.";
     WATCH_UNSAFE = Warning "watch_unsafe",
         "A watched table has row security, but no primary key. Its users may receive values that were removed before they got access.",
         "Give the table a primary key. To accept the risk instead, call `waxwing.watch` with `leak_hidden_versions => true`.";
@@ -122,6 +131,9 @@ problem_codes! {
     OUTBOX_LATE = Warning "outbox_late",
         "A message has been in the database's outbox for 30 seconds or more.",
         "Look at the end of the dispatcher's log. `waxwing status` names this node.";
+    OUTBOX_DROPPED = Warning "outbox_dropped",
+        "In the last hour, this node has dropped messages or changes from the outbox, because it can't publish them. The message has the last topic and the reason.",
+        "Correct the cause in the call of `waxwing.publish`, in the watch or in the row. The dropped messages don't return.";
     TRANSACTION_LONG = Warning "transaction_long",
         "A transaction in the database has been open for 5 minutes or more. PostgreSQL can't remove old rows meanwhile, so jobs become slower.",
         "Look at its session in `pg_stat_activity`, and end it if it hangs. Jobs recover when the transaction ends.";

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 
 use metrics::gauge;
 use serde::{Deserialize, Serialize};
-use waxwing_database::{DatabaseError, Dispatcher, QueueTotals, UnservedQueue};
+use waxwing_database::{DatabaseError, Dispatcher, DroppedMessages, QueueTotals, UnservedQueue};
 use waxwing_runtime::metrics::names;
 use waxwing_runtime::problem_codes as codes;
 
 use super::StatusDeps;
 use super::inputs::StatusInputs;
 use super::problems::{DetectedProblem, problem};
-use super::words::{argument, first_words, lasting, quoted};
+use super::words::{argument, counted, first_words, lasting, quoted};
 
 /// An outbox row is a problem from this age on. A new dispatcher takes over long before.
 const OUTBOX_LATE_S: f64 = 30.0;
@@ -85,6 +85,7 @@ pub(super) struct DatabaseInputs {
     /// For the namespaces of `unserved`.
     pub rule_sources: BTreeMap<String, RuleSource>,
     pub crowding: Option<(String, String)>,
+    pub dropped: Vec<DroppedMessages>,
     pub unlinked: Vec<String>,
     pub refuses_leases: bool,
     pub overview: Option<DatabaseOverview>,
@@ -118,6 +119,29 @@ pub(super) struct DatabaseOverview {
     pub queue_totals: Vec<QueueTotals>,
     #[serde(default)]
     pub unknown_kinds: Vec<UnknownKind>,
+    #[serde(default)]
+    pub full_queues: Vec<FullQueue>,
+    #[serde(default)]
+    pub failed_timers: Vec<FailedTimer>,
+}
+
+/// A queue whose ready jobs wait for a slot, with its oldest running job.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct FullQueue {
+    pub namespace: String,
+    pub queue: String,
+    pub id: u64,
+    pub kind: String,
+    pub running_seconds: f64,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+pub(super) struct FailedTimer {
+    pub namespace: String,
+    pub topic: String,
+    pub id: u64,
+    pub event: String,
+    pub error: Option<String>,
 }
 
 /// A kind whose jobs wait, because the workers of their queue take only other kinds.
@@ -235,6 +259,7 @@ impl DatabaseInputs {
             is_dispatcher: report.is_dispatcher,
             calls: report.calls,
             crowding: report.crowding,
+            dropped: report.dropped,
             unlinked: report.unlinked,
             refuses_leases: report.refuses_leases,
             unserved: report.unserved,
@@ -308,7 +333,11 @@ pub(super) fn set_gauges(status: &DatabaseStatus) {
 }
 
 pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>) {
-    let Some(database) = &inputs.database else { return all.extend(refuses_removals(inputs)) };
+    let Some(database) = &inputs.database else {
+        all.extend(inputs.needs_database.then(no_database));
+        return all.extend(refuses_removals(inputs));
+    };
+    all.extend(database.dropped.iter().map(dropped));
     if let Some(DatabaseError { code, message, hint }) = &database.error {
         let message = format!("jobs and the outbox fail on this node: {message}");
         all.push(problem(codes::DATABASE_FAILING, code, message, hint.as_str()));
@@ -328,6 +357,8 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
         all.extend(overview.outages.iter().map(unserved));
     }
     all.extend(overview.blocked_topics.iter().map(blocked));
+    all.extend(overview.failed_timers.iter().map(failed_timer));
+    all.extend(overview.full_queues.iter().map(full_queue));
     all.extend(overview.unknown_kinds.iter().map(unknown_kind));
     all.extend(without_worker(overview).take(UNSERVED_MAX));
     if overview.failed >= FAILED_MANY {
@@ -365,7 +396,9 @@ pub(super) fn add_problems(inputs: &StatusInputs, all: &mut Vec<DetectedProblem>
 
 /// Reports that a list of problems has reached its limit.
 fn unlisted(database: &DatabaseInputs, overview: &DatabaseOverview) -> Vec<DetectedProblem> {
-    let DatabaseOverview { outages, unknown_kinds, blocked_topics, .. } = overview;
+    let DatabaseOverview {
+        outages, unknown_kinds, blocked_topics, full_queues, failed_timers, ..
+    } = overview;
     let late = without_worker(overview).count();
     let queues = database.unserved.len().max(outages.len()).max(unknown_kinds.len()).max(late);
     let lists = [
@@ -376,6 +409,8 @@ fn unlisted(database: &DatabaseInputs, overview: &DatabaseOverview) -> Vec<Detec
             "more topics may be blocked",
             "job list --status held",
         ),
+        (full_queues.len(), codes::QUEUE_FULL, "more queues may be full", "queue list"),
+        (failed_timers.len(), codes::TIMER_FAILED, "more timers may have failed", "job errors"),
     ];
     let full = lists.into_iter().filter(|(len, ..)| *len >= UNSERVED_MAX);
     full.map(|(_, code, what, command)| {
@@ -416,6 +451,55 @@ fn unknown_kind(UnknownKind { namespace, queue, kind }: &UnknownKind) -> Detecte
     let subject = format!("{namespace} {queue} {kind}");
     let found = problem(codes::QUEUE_UNSERVED, &subject, message, hint);
     DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+fn full_queue(full: &FullQueue) -> DetectedProblem {
+    let FullQueue { namespace, queue, id, kind, running_seconds } = full;
+    let message = format!(
+        "jobs wait for a slot in the queue {queue} of the namespace {namespace}: the job {id} of the kind {} has run for {}",
+        quoted(kind),
+        lasting(*running_seconds)
+    );
+    let hint = format!(
+        "run `waxwing job show {id}`, and restart its worker if it hangs; otherwise raise the concurrency of the queue or its workers"
+    );
+    let found = problem(codes::QUEUE_FULL, &format!("{namespace} {queue}"), message, hint);
+    DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+fn failed_timer(timer: &FailedTimer) -> DetectedProblem {
+    let FailedTimer { namespace, topic, id, event, error } = timer;
+    let message = format!(
+        "the timer {} of the topic {} in the namespace {namespace} has failed, and does not fire again: {}",
+        quoted(event),
+        quoted(topic),
+        without_hint(error.as_deref().unwrap_or("no error is stored"))
+    );
+    let hint = format!(
+        "correct the handler and run `waxwing job retry {id}`, or drop the timer: `waxwing job cancel {id}`"
+    );
+    let found = problem(codes::TIMER_FAILED, &format!("{namespace} {id}"), message, hint);
+    DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+/// The template of a watch is no tenant's namespace, so only the view of all namespaces shows it.
+fn dropped(
+    DroppedMessages { namespace, count, topic, reason }: &DroppedMessages,
+) -> DetectedProblem {
+    let message = format!(
+        "this node has dropped {} of the outbox in the namespace {namespace}, the last for the topic {}: {reason}",
+        counted(*count, "message"),
+        quoted(topic)
+    );
+    let hint = "correct the call of waxwing.publish, the watch or the row; this problem ends an hour after the last drop";
+    let found = problem(codes::OUTBOX_DROPPED, namespace, message, hint);
+    DetectedProblem { namespace: namespace.clone(), ..found }
+}
+
+fn no_database() -> DetectedProblem {
+    let message = "this node runs no jobs and no events, because it has no database; the application's file needs one";
+    let hint = "add the setting database.url, and restart the node";
+    problem(codes::NO_DATABASE, "", message.to_owned(), hint)
 }
 
 fn refuses_removals(inputs: &StatusInputs) -> Option<DetectedProblem> {

@@ -104,6 +104,8 @@ pub(super) struct StatusInputs {
     pub live: LiveReport,
     /// `None` without a database.
     pub database: Option<DatabaseInputs>,
+    /// The application's file has queues, cron entries or topics with state.
+    pub needs_database: bool,
     pub limits: Arc<Limits>,
     pub tasks: Vec<TaskReport>,
     /// The busiest namespace first.

@@ -344,6 +344,8 @@ impl StatusHandle {
                 .with(deps.occupancy.iter().flat_map(Occupancy::report)),
             live: deps.live.report(),
             database: deps.dispatcher.as_ref().map(|it| DatabaseInputs::of(it, deps)),
+            needs_database: (deps.broker.authenticator().policy())
+                .is_some_and(|policy| policy.needs_database()),
             limits: deps.limits.get(),
             tasks: latest.map_or_else(|| deps.supervisor.report(), |latest| latest.tasks.clone()),
             load: deps.supervisor.load(),

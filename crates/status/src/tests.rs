@@ -127,6 +127,7 @@ fn healthy() -> StatusInputs {
         handlers: HandlersReport::default(),
         live: LiveReport::default(),
         database: None,
+        needs_database: false,
         limits: Arc::new(Limits::default()),
         tasks: Vec::new(),
         load: Vec::new(),

@@ -119,6 +119,14 @@ impl AccessPolicy {
         !self.file.derived.is_empty()
     }
 
+    /// Whether an app has queues, cron entries or topics with state.
+    pub fn needs_database(&self) -> bool {
+        self.file.derived.values().filter_map(|key| key.app.as_ref()).any(|app| {
+            let has_state = app.quota.rules.as_ref().is_some_and(|rules| rules.have_state());
+            has_state || !app.queues.is_empty() || !app.crons.is_empty()
+        })
+    }
+
     /// The app that this namespace belongs to.
     pub fn app_of(&self, namespace: &str) -> Option<&App> {
         self.quotas.app_of(namespace).map(|(app, _)| &**app)

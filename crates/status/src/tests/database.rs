@@ -1,11 +1,11 @@
 //! Tests of the report and the problems of a node with a database.
 
-use waxwing_database::{DatabaseError, UnservedQueue};
+use waxwing_database::{DatabaseError, DroppedMessages, UnservedQueue};
 
 use super::{codes, healthy, report};
 use crate::database::{
-    BlockedTopic, DatabaseInputs, DatabaseOverview, OpenTransaction, QueueFigures, RestoreStep,
-    RuleSource, UnsafeWatch,
+    BlockedTopic, DatabaseInputs, DatabaseOverview, FailedTimer, FullQueue, OpenTransaction,
+    QueueFigures, RestoreStep, RuleSource, UnsafeWatch,
 };
 use crate::inputs::StatusInputs;
 
@@ -55,6 +55,17 @@ pub(super) fn blocked() -> DatabaseInputs {
     let blocked_topics = vec![BlockedTopic::default()];
     let overview = DatabaseOverview { blocked_topics, ..DatabaseOverview::default() };
     DatabaseInputs { overview: Some(overview), ..DatabaseInputs::default() }
+}
+
+/// A queue is full, a timer has failed, and the node has dropped a message.
+pub(super) fn stuck_and_dropped() -> DatabaseInputs {
+    let overview = DatabaseOverview {
+        full_queues: vec![FullQueue::default()],
+        failed_timers: vec![FailedTimer::default()],
+        ..DatabaseOverview::default()
+    };
+    let dropped = vec![DroppedMessages::default()];
+    DatabaseInputs { overview: Some(overview), dropped, ..DatabaseInputs::default() }
 }
 
 pub(super) fn unsafe_watch(reason: &str) -> DatabaseInputs {
@@ -120,6 +131,14 @@ fn database_faults_are_reported_as_their_problems() {
         let problem = report(&inputs).problems.remove(0);
         assert!(problem.namespace == "shop" && problem.hint.contains(step), "{problem:?}");
     }
+}
+
+#[test]
+fn app_with_jobs_needs_a_database() {
+    let mut inputs = StatusInputs { needs_database: true, ..healthy() };
+    assert_eq!(codes(&inputs), ["warning no_database"]);
+    inputs.database = Some(DatabaseInputs::default());
+    assert_eq!(codes(&inputs), [""; 0]);
 }
 
 #[test]

@@ -175,6 +175,8 @@ fn all() -> Vec<DetectedProblem> {
         found(|inputs| inputs.database = Some(database::unserved())),
         found(|inputs| inputs.database = Some(database::crowding())),
         found(|inputs| inputs.database = Some(database::blocked())),
+        found(|inputs| inputs.database = Some(database::stuck_and_dropped())),
+        found(|inputs| inputs.needs_database = true),
         found(|inputs| inputs.database = Some(database::with_failed(10))),
         found(|inputs| inputs.database = Some(database::restored())),
         found(|inputs| inputs.database = Some(database::unsafe_watch("no_primary_key"))),
