@@ -707,7 +707,7 @@ async fn database_remove_leaves_tables_writable() {
     assert_eq!(output.code, 0, "{output:?}");
     shop.run("INSERT INTO todos VALUES (2, 'ann')").await;
     let rest = "SELECT nspname FROM pg_namespace WHERE nspname LIKE 'waxwing%' UNION ALL
-                SELECT tgname FROM pg_trigger WHERE tgname LIKE 'waxwing%' UNION ALL
+                SELECT tgname FROM pg_trigger WHERE tgname LIKE '%waxwing%' UNION ALL
                 SELECT proname FROM pg_proc WHERE proname LIKE '%check_rows%'";
     assert_eq!(shop.column(rest).await, [""; 0]);
     ann.expect_end("database_down").await;

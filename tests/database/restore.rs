@@ -137,7 +137,8 @@ async fn restored_watch_follows_no_other_column() {
     let write = "INSERT INTO app.orders VALUES ('a', '4242');";
     let rename = "ALTER TABLE app.orders RENAME shop TO store;";
     let last = "SELECT concat(topic, columns) FROM waxwing.outbox ORDER BY id DESC LIMIT 1";
-    let elsewhere = "UPDATE waxwing.watches SET numbered_table = relation, numbered_server = 1;";
+    let elsewhere =
+        "UPDATE waxwing.numbered_watches SET numbered_table = relation, numbered_server = 1;";
     for (first, expected, steps) in [
         ("SELECT waxwing.repair();", "{store}{store}", "0"),
         (write, "{store}{store}", "0"),
@@ -192,4 +193,13 @@ async fn migration_orders_triggers_or_names_the_step() {
         sql.run(&format!("TRUNCATE waxwing.outbox; INSERT INTO app.{table} VALUES (1)")).await;
         assert_eq!(sql.column(events).await, ["insert", "insert", "update", "update"], "{table}");
     }
+}
+
+#[tokio::test]
+async fn migration_needs_no_lock_on_watches() {
+    let postgres = original(include_str!("../../testdata/schemas/5.sql")).await;
+    let writer = postgres.connect().await;
+    writer.run("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE waxwing.watches").await;
+    migrate(&postgres.url(), &[]).await;
+    assert_eq!(writer.text(WRITE).await, "2");
 }

@@ -28,6 +28,26 @@ BEGIN
   PERFORM waxwing._publish(waxwing._granted(namespace), topic, event, payload);
 END $$;
 
+-- A copy of each watch for its trigger, with the results of changes/columns.sql. It is a table of
+-- its own, because a migration can't lock `watches` while the application writes.
+--
+-- | names           | the columns of the namespace, the topic, `columns` and `keys`       |
+-- | numbers, latest | the number and the latest name of each; a lost column has no number |
+-- | numbered_*      | where the numbers are valid; a restore does not adjust these values |
+-- | checked, labels | the watch applies as written while these numbers have these labels  |
+CREATE TABLE IF NOT EXISTS waxwing.numbered_watches (
+  LIKE waxwing.watches,
+  names text[],
+  numbers smallint[],
+  latest text[],
+  numbered_table oid,
+  numbered_server bigint,
+  checked integer[],
+  labels text,
+  PRIMARY KEY (id),
+  FOREIGN KEY (id) REFERENCES waxwing.watches ON DELETE CASCADE
+);
+
 CREATE OR REPLACE FUNCTION waxwing._topic_columns(topic text)
 RETURNS text[] LANGUAGE sql IMMUTABLE AS $$
   SELECT array(SELECT found[1] FROM regexp_matches(topic, '\{([^{}]*)\}', 'g') found)
@@ -75,11 +95,15 @@ RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, 
 DECLARE
   parts text[] := string_to_array(current_setting('waxwing.change', true), chr(1), '');
   cleared text := set_config('waxwing.change', '', true);
-  w waxwing.watches;
+  w waxwing.numbered_watches;
   number integer;
   labels text := '';
 BEGIN
-  SELECT * INTO w FROM waxwing.watches WHERE id = TG_ARGV[0]::bigint;
+  SELECT * INTO w FROM waxwing.numbered_watches WHERE id = TG_ARGV[0]::bigint;
+  -- The writer's snapshot can be older than the copy.
+  IF NOT FOUND THEN
+    SELECT * INTO w FROM waxwing.watches WHERE id = TG_ARGV[0]::bigint;
+  END IF;
   IF NOT FOUND THEN
     PERFORM waxwing._warn_of_lost_watch(TG_RELID);
     RETURN NULL;
@@ -146,13 +170,14 @@ CREATE OR REPLACE FUNCTION waxwing.store_watch(
 DECLARE
   named text[] := waxwing._topic_columns(topic) || waxwing._topic_columns(namespace);
   missing text;
-  watch waxwing.watches;
+  watch waxwing.numbered_watches;
 BEGIN
   namespace := CASE WHEN namespace LIKE '%{%}%' THEN waxwing._granted_template(namespace)
     ELSE waxwing._granted(namespace) END;
   PERFORM waxwing._check_owner(relation), waxwing._check_text('topic', topic, 1, 1024);
   -- The other watch would continue to send the rows of all tenants.
-  SELECT min(f.namespace) INTO missing FROM waxwing.watches w, waxwing._follow_columns(w) f
+  SELECT min(f.namespace) INTO missing
+  FROM waxwing.numbered_watches w, waxwing._follow_columns(w) f
   WHERE w.relation = relation AND f.topic = topic AND namespace LIKE '%{%}%'
   HAVING NOT bool_or(f.namespace = namespace);
   IF FOUND THEN
@@ -175,7 +200,7 @@ BEGIN
   DELETE FROM waxwing.watches w WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = w.relation);
   -- The call may repeat a watch with the new names of its columns.
   UPDATE waxwing.watches SET namespace = namespace, topic = topic WHERE id = (
-    SELECT w.id FROM waxwing.watches w, waxwing._follow_columns(w) f
+    SELECT w.id FROM waxwing.numbered_watches w, waxwing._follow_columns(w) f
     WHERE w.relation = relation AND f.namespace = namespace AND f.topic = topic
     ORDER BY w.namespace = namespace AND w.topic = topic DESC LIMIT 1);
   INSERT INTO waxwing.watches AS w (relation, namespace, topic, columns, keys)
@@ -184,8 +209,10 @@ BEGIN
     JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey)
     WHERE i.indrelid = relation AND i.indisprimary))
   ON CONFLICT ON CONSTRAINT watches_relation_namespace_topic_key
-  DO UPDATE SET columns = excluded.columns, keys = excluded.keys, names = NULL, numbers = NULL
+  DO UPDATE SET columns = excluded.columns, keys = excluded.keys
   RETURNING w.* INTO watch;
+  DELETE FROM waxwing.numbered_watches WHERE id = watch.id;
+  INSERT INTO waxwing.numbered_watches SELECT (watch).*;
   RETURN (waxwing._number_columns(watch)).id;
 END $$;
 
@@ -247,8 +274,8 @@ RETURNS SETOF bigint LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_cata
 BEGIN
   PERFORM waxwing._check_owner(relation);
   RETURN QUERY DELETE FROM waxwing.watches w
-  WHERE w.relation = relation
-    AND (topic IS NULL OR topic IN (w.topic, (waxwing._follow_columns(w)).topic))
+  WHERE w.relation = relation AND (topic IS NULL OR topic IN (w.topic,
+    (SELECT (waxwing._follow_columns(n)).topic FROM waxwing.numbered_watches n WHERE n.id = w.id)))
   RETURNING w.id;
 END $$;
 

@@ -108,7 +108,10 @@ BEGIN
   FOREACH statement IN ARRAY array(SELECT waxwing._repairs()) LOOP
     EXECUTE statement;
   END LOOP;
-  PERFORM waxwing._number_columns(w) FROM waxwing.watches w JOIN pg_class c ON c.oid = w.relation;
+  INSERT INTO waxwing.numbered_watches SELECT * FROM waxwing.watches
+  WHERE id NOT IN (SELECT id FROM waxwing.numbered_watches);
+  PERFORM waxwing._number_columns(w)
+  FROM waxwing.numbered_watches w JOIN pg_class c ON c.oid = w.relation;
   RETURN to_json(waxwing._order_triggers() OR statement IS NOT NULL);
 EXCEPTION WHEN lock_not_available THEN
   PERFORM waxwing._refuse(409, 'an open transaction uses the tables of the schema waxwing',
@@ -173,8 +176,8 @@ CREATE OR REPLACE FUNCTION waxwing.restore_steps() RETURNS json LANGUAGE sql STA
           THEN 'nothing' ELSE 'rows without it' END),
       format('run SELECT waxwing.unwatch(%L, %L), and then waxwing.watch with the current columns',
         w.relation, w.topic)
-    FROM waxwing.watches w JOIN pg_class c ON c.oid = w.relation, waxwing._follow_columns(w) f,
-      unnest(f.names, f.numbers) n (name, number)
+    FROM waxwing.numbered_watches w JOIN pg_class c ON c.oid = w.relation,
+      waxwing._follow_columns(w) f, unnest(f.names, f.numbers) n (name, number)
     WHERE n.number IS NULL
     UNION
     SELECT role, format('the watches for the role %I publish nothing', role),

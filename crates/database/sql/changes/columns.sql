@@ -5,23 +5,15 @@
 -- - A name means the column that has it. If none has, it means the column that had it last.
 -- - A number is valid only for the table and the server that gave it. A restore changes numbers.
 
--- | names           | the columns of the namespace, the topic, `columns` and `keys`       |
--- | numbers, latest | the number and the latest name of each; a lost column has no number |
--- | numbered_*      | where the numbers are valid; a restore does not adjust these values |
--- | checked, labels | the watch applies as written while these numbers have these labels  |
-ALTER TABLE waxwing.watches ADD IF NOT EXISTS names text[], ADD IF NOT EXISTS numbers smallint[],
-  ADD IF NOT EXISTS latest text[], ADD IF NOT EXISTS numbered_table oid,
-  ADD IF NOT EXISTS numbered_server bigint, ADD IF NOT EXISTS checked integer[],
-  ADD IF NOT EXISTS labels text;
-
 -- A text that changes when the column is added, renamed or dropped. It is faster than a query.
 CREATE OR REPLACE FUNCTION waxwing._label(relation oid, number integer)
 RETURNS text LANGUAGE sql STABLE RETURN pg_describe_object('pg_class'::regclass, relation, number);
 
 -- Returns the watch with the names and numbers that its columns have now. It leaves out virtual
 -- columns, because a trigger receives NULL for them.
-CREATE OR REPLACE FUNCTION waxwing._follow_columns(w waxwing.watches)
-RETURNS waxwing.watches LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan AS $$
+CREATE OR REPLACE FUNCTION waxwing._follow_columns(w waxwing.numbered_watches)
+RETURNS waxwing.numbered_watches LANGUAGE plpgsql STABLE
+SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   server bigint := (pg_control_system()).system_identifier;
   has_numbers boolean := w.numbered_table = w.relation AND w.numbered_server = server;
@@ -79,19 +71,19 @@ BEGIN
 END $$;
 
 -- Like `_follow_columns`, and stores the result for the next rename or dump. It waits for no lock.
-CREATE OR REPLACE FUNCTION waxwing._number_columns(w waxwing.watches)
-RETURNS waxwing.watches LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION waxwing._number_columns(w waxwing.numbered_watches)
+RETURNS waxwing.numbered_watches LANGUAGE plpgsql AS $$
 DECLARE
-  f waxwing.watches := waxwing._follow_columns(w);
+  f waxwing.numbered_watches := waxwing._follow_columns(w);
 BEGIN
   IF (f.names, f.numbers, f.latest, f.numbered_table, f.numbered_server, f.checked, f.labels)
     IS DISTINCT FROM
     (w.names, w.numbers, w.latest, w.numbered_table, w.numbered_server, w.checked, w.labels)
   THEN
-    UPDATE waxwing.watches
+    UPDATE waxwing.numbered_watches
     SET (names, numbers, latest, numbered_table, numbered_server, checked, labels) =
       (f.names, f.numbers, f.latest, f.numbered_table, f.numbered_server, f.checked, f.labels)
-    WHERE id = (SELECT id FROM waxwing.watches stored WHERE id = w.id AND stored = w
+    WHERE id = (SELECT id FROM waxwing.numbered_watches stored WHERE id = w.id AND stored = w
       FOR UPDATE SKIP LOCKED);
   END IF;
   RETURN f;
