@@ -68,7 +68,8 @@ impl Key {
 
 /// The payload decides the answer. The nth call receives `answers[n]`, and otherwise that of
 /// `usual_answer`. A job or an event with the name `hold` waits for `release` first, and the event
-/// `crash` receives the HTTP status 500.
+/// `crash` receives the HTTP status 500. The answers for `game:list` announce lists of events, but
+/// a list with the event `unknown` is taken for a probe.
 pub(crate) struct Handler {
     backend: Backend,
     /// The bodies of the requests.
@@ -96,7 +97,34 @@ fn usual_answer(call: &Value) -> Value {
         effect["payload"] = call["payload"].clone();
         effects.push(effect);
     }
-    json!({"response": {"count": state.len()}, "state": state, "effects": effects})
+    let mut answer =
+        json!({"response": {"count": state.len()}, "state": state, "effects": effects});
+    if call["topic"] == "game:list" {
+        answer["runs"] = true.into();
+    }
+    answer
+}
+
+/// Answers the events of a list, and sends only the last state.
+fn answer_run(run: &Value, answer: impl Fn(&Value) -> Value) -> Value {
+    let (mut answers, mut state) = (Vec::<Value>::new(), run["state"].clone());
+    for mut call in run["events"].as_array().unwrap().iter().cloned() {
+        if call["event"] == "unknown" {
+            return json!({});
+        }
+        (call["state"], call["version"]) = (state, run["version"].clone());
+        let given = answer(&call);
+        state = given["state"].clone();
+        if let Some(Value::Object(last)) = answers.last_mut().filter(|_| !state.is_null()) {
+            last.remove("state");
+            last.insert("changed".into(), true.into());
+        }
+        answers.push(given);
+        if state.is_null() || call["event"] == "grow" {
+            break;
+        }
+    }
+    json!({"answers": answers})
 }
 
 impl Handler {
@@ -115,10 +143,13 @@ impl Handler {
             };
             let response = match &body {
                 Value::Array(calls) => calls.iter().map(answer).collect(),
+                call if call["run"].is_object() => answer_run(&call["run"], answer),
                 call => answer(call),
             };
+            let events = body["run"]["events"].as_array().into_iter().flatten();
+            let crashes = events.chain([&body]).any(|it| it["event"] == "crash");
             let waits = body["kind"] == "hold" || body["event"] == "hold";
-            let status = if body["event"] == "crash" { 500 } else { 200 };
+            let status = if crashes { 500 } else { 200 };
             requests.push(body);
             drop(requests);
             async move {

@@ -24,6 +24,7 @@ mod outbox;
 mod platform;
 mod restore;
 mod rounds;
+mod runs;
 mod schema;
 mod scope;
 mod state;

@@ -59,6 +59,27 @@ async fn rounds_keep_order_and_bounded_cost() {
 }
 
 #[tokio::test]
+async fn sweeps_follow_until_old_jobs_are_deleted() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    sql.run(
+        "SELECT waxwing.enqueue('q', 'k') FROM generate_series(1, 1501);
+         UPDATE waxwing.jobs SET status = 'done', due = now() - '1 s'::interval WHERE id <= 1500;
+         INSERT INTO waxwing.job_records (job_id) SELECT id FROM waxwing.jobs;
+         INSERT INTO waxwing.job_traces SELECT id, '' FROM waxwing.jobs; BEGIN",
+    )
+    .await;
+    let left = "SELECT concat_ws(' ', (SELECT count(*) FROM waxwing.jobs),
+        (SELECT count(*) FROM waxwing.job_records), (SELECT count(*) FROM waxwing.job_traces))";
+    for (has_more, expected) in [("1", "501 501 501"), ("0", "1 1 1")] {
+        assert_eq!(sql.text("SELECT waxwing._sweep()::integer").await, has_more);
+        assert_eq!(sql.text(left).await, expected);
+    }
+    sql.run("DELETE FROM waxwing.jobs").await;
+    assert_eq!(sql.text(left).await, "0 0 0");
+}
+
+#[tokio::test]
 async fn unreadable_error_text_keeps_its_status() {
     let postgres = Postgres::start().await;
     let sql = postgres.connect().await;

@@ -53,21 +53,21 @@ impl Page {
     }
 }
 
-async fn post(node: &NodeHandle, topic: &str, body: Value) -> (u16, Value) {
+pub(crate) async fn post(node: &NodeHandle, topic: &str, body: Value) -> (u16, Value) {
     request(node, Key::Backend, &format!("POST /v1/topics/{topic}/events"), body).await
 }
 
 /// Sends an event in SQL, and returns its id.
-async fn send(sql: &Sql, topic: &str, event: &str, payload: Value) -> String {
+pub(crate) async fn send(sql: &Sql, topic: &str, event: &str, payload: Value) -> String {
     sql.text(&format!("SELECT waxwing.send('{topic}', '{event}', '{payload}')")).await
 }
 
-async fn show(sql: &Sql, topic: &str) -> Value {
+pub(crate) async fn show(sql: &Sql, topic: &str) -> Value {
     sql.json(&format!("SELECT waxwing.state_show('default', '{topic}')")).await
 }
 
 /// Waits until a topic has this state, and returns all about the topic.
-async fn until_state(sql: &Sql, topic: &str, state: Value) -> Value {
+pub(crate) async fn until_state(sql: &Sql, topic: &str, state: Value) -> Value {
     eventually(&format!("{topic} has the state {state}"), async || {
         let shown = show(sql, topic).await;
         if shown["state"] == state { Ok(shown) } else { Err(shown.to_string()) }
@@ -75,7 +75,7 @@ async fn until_state(sql: &Sql, topic: &str, state: Value) -> Value {
     .await
 }
 
-fn timer(event: &str, after: impl Into<Value>) -> Value {
+pub(crate) fn timer(event: &str, after: impl Into<Value>) -> Value {
     json!({"type": "timer", "event": event, "after": after.into()})
 }
 

@@ -161,18 +161,60 @@ BEGIN
   PERFORM waxwing._next_messages(NULL, published);
 END $$;
 
--- Deletes the published rows, and returns the next ones: 1,000 at most, with about 4 MiB. A lost
--- deletion would repeat its messages, so the commit waits for the disk.
+-- The rows that pass a backlog: replies, and the earlier messages of their tenants. A message stays
+-- in line if a watch for several tenants could have an earlier change for its topic.
+CREATE OR REPLACE FUNCTION waxwing._urgent_messages() RETURNS bigint[] LANGUAGE plpgsql AS $$
+DECLARE
+  watched text[] := array(
+    SELECT regexp_replace(regexp_replace(topic, '[%_\\]', '\\\&', 'g'), '\{[^{}]*\}', '%', 'g')
+    FROM waxwing.watches WHERE namespace LIKE '%{%');
+  tenant record;
+  ids bigint[] := '{}';
+BEGIN
+  FOR tenant IN SELECT columns[1] AS name, array_agg(id) AS replies, max(id) AS last FROM (
+      SELECT id, columns FROM waxwing.outbox WHERE namespace = '_waxwing' AND event = 'reply'
+      ORDER BY id LIMIT 10000) own
+    WHERE columns IS NOT NULL GROUP BY 1 ORDER BY count(*)
+  LOOP
+    ids := ids || array(
+      WITH messages AS (
+        SELECT id, topic LIKE ANY (watched) OR row_number() OVER (ORDER BY id) > 500 AS stays
+        FROM waxwing.outbox WHERE namespace COLLATE "C" = tenant.name AND id < tenant.last
+        ORDER BY id LIMIT 501)
+      SELECT id FROM (SELECT id FROM messages UNION ALL SELECT unnest(tenant.replies)) line
+      WHERE id < ALL (SELECT id FROM messages WHERE stays));
+    EXIT WHEN cardinality(ids) >= 1000;
+  END LOOP;
+  RETURN ids;
+END $$;
+
+-- The first of these rows: 1,000 at most, with about 4 MiB.
+CREATE OR REPLACE FUNCTION waxwing._first_messages(ids bigint[])
+RETURNS bigint[] LANGUAGE plpgsql AS $$
+BEGIN
+  RETURN array(SELECT id FROM (
+    SELECT id, sum(size) OVER (ORDER BY id) - size AS before FROM waxwing.outbox
+    WHERE id = ANY (ids) ORDER BY id LIMIT 1000) first WHERE before < 4194304);
+END $$;
+
+-- Deletes the published rows, and returns the next ones. A lost deletion would repeat its messages,
+-- so the commit waits for the disk.
 CREATE OR REPLACE FUNCTION waxwing._next_messages(me text, published bigint[])
 RETURNS SETOF waxwing.outbox LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+  ids bigint[];
 BEGIN
   DELETE FROM waxwing.outbox WHERE id = ANY (published);
   IF waxwing._leads(me) THEN
-    RETURN QUERY SELECT (o.message).* FROM (
-      SELECT f.message, f.id, sum(f.size) OVER (ORDER BY f.id) - f.size AS before
-      FROM (SELECT m AS message, m.id, m.size FROM waxwing.outbox m ORDER BY m.id LIMIT 1000) f
-    ) o WHERE o.before < 4194304 ORDER BY o.id;
+    ids := waxwing._first_messages(array(SELECT id FROM waxwing.outbox ORDER BY id LIMIT 1000));
+    IF EXISTS (
+      SELECT FROM waxwing.outbox
+      WHERE namespace = '_waxwing' AND event = 'reply' AND id > ids[cardinality(ids)]
+    ) THEN
+      ids := ids || waxwing._first_messages(waxwing._urgent_messages());
+    END IF;
+    RETURN QUERY SELECT * FROM waxwing.outbox WHERE id = ANY (ids) ORDER BY id;
   END IF;
 END $$;
 
@@ -182,11 +224,17 @@ CREATE OR REPLACE FUNCTION waxwing._next_batch(
 ) RETURNS SETOF waxwing.outbox LANGUAGE plpgsql
 SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  -- Read first, so that the previous dispatcher has made all its copies.
-  leads boolean := dispatches AND waxwing._leads(me);
+  leads boolean;
   my_tags text[];
   last_ids int8multirange;
 BEGIN
+  IF published = '{}' AND NOT EXISTS (TABLE waxwing.outbox)
+    AND NOT EXISTS (SELECT FROM waxwing.relayed WHERE reader = me)
+  THEN
+    RETURN;
+  END IF;
+  -- Read first, so that the previous dispatcher has made all its copies.
+  leads := dispatches AND waxwing._leads(me);
   IF published <> '{}' THEN
     PERFORM waxwing._relay(me, published);
   END IF;
@@ -204,8 +252,9 @@ BEGIN
     WHERE tags && my_tags AND until > now()
   ) THEN
     SELECT ids INTO last_ids FROM waxwing.last_batch WHERE one;
-    RETURN QUERY SELECT * FROM waxwing.outbox
-    WHERE id >= lower(last_ids) AND id < upper(last_ids) AND id <@ last_ids ORDER BY id;
+    RETURN QUERY SELECT o.* FROM unnest(last_ids) span, LATERAL (
+      SELECT * FROM waxwing.outbox WHERE id >= lower(span) AND id < upper(span) OFFSET 0) o
+    ORDER BY o.id;
     IF NOT FOUND THEN
       RETURN QUERY WITH batch AS (SELECT * FROM waxwing._next_messages(me, '{}')),
       noted AS (

@@ -59,16 +59,14 @@ CREATE OR REPLACE FUNCTION waxwing._choose_groups(
   INOUT served text, OUT groups text[], OUT rooms integer[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
-  is_state boolean := waxwing._is_state(q.name);
   current text COLLATE "C" := served;
   first text COLLATE "C";
   following text COLLATE "C";
   laps integer := 0;
-  blocked integer := 0;
   room integer;
 BEGIN
   groups := '{}';
-  WHILE cardinality(groups) < free AND blocked < 200 LOOP
+  WHILE cardinality(groups) < free LOOP
     SELECT grp INTO following FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
       AND status = 'ready' AND grp > current AND coalesce(kind = ANY (kinds), true)
     ORDER BY grp LIMIT 1;
@@ -84,16 +82,10 @@ BEGIN
     first := coalesce(first, current);
     room := coalesce(q.group_limit - coalesce((running->>current)::integer, 0), free);
     CONTINUE WHEN room <= 0 OR current = ANY (skipped);
-    IF is_state AND waxwing._is_blocked(q.namespace, current) THEN
-      blocked := blocked + 1;
-    ELSE
-      groups := groups || current;
-      rooms := rooms || room;
-    END IF;
+    groups := groups || current;
+    rooms := rooms || room;
+    served := current;
   END LOOP;
-  -- The next round continues behind many blocked topics.
-  served := CASE WHEN groups <> '{}' THEN groups[cardinality(groups)]
-    WHEN blocked = 200 THEN current ELSE served END;
 END $$;
 
 -- Locks the first ready jobs of each group: as many as it has room for, and `share` at most.
@@ -145,7 +137,6 @@ DECLARE
   room integer;
   mark waxwing.bookmarks;
 BEGIN
-  q.group_limit := CASE WHEN is_state THEN 1 ELSE q.group_limit END;
   IF q.rate IS NOT NULL THEN
     q := waxwing._refill(q);
     wanted := least(wanted, floor(q.tokens));
@@ -172,16 +163,21 @@ BEGIN
       SELECT jsonb_object_agg(grp, jobs), array(SELECT id FROM r),
         least(wanted - total, q.concurrency - coalesce(sum(jobs), 0))
       INTO running, mark.running, free FROM (SELECT grp, count(*) AS jobs FROM r GROUP BY grp) g;
-      chosen := waxwing._choose_groups(q, free, running, skipped, kinds, served);
-      served := chosen.served;
-      EXIT WHEN chosen.groups = '{}';
-      ids := CASE WHEN is_state THEN waxwing._lock_events(q, chosen.groups) ELSE
-        waxwing._lock_jobs(q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups), kinds)
-      END;
-      -- With a bookmark, such searches take a fiftieth of the time.
-      mark.until := CASE WHEN NOT is_state AND cardinality(chosen.groups) = 1
-        AND cardinality(ids) = least(free, chosen.rooms[1]) AND cardinality(ids) >= 4
-        THEN mark.since + least((clock_timestamp() - mark.since) * 50, '10 s') END;
+      IF is_state THEN
+        SELECT t.served, waxwing._lock_events(q, t.groups) INTO served, ids
+        FROM waxwing._choose_topics(q, free, running, served) t;
+        EXIT WHEN ids = '{}';
+      ELSE
+        chosen := waxwing._choose_groups(q, free, running, skipped, kinds, served);
+        served := chosen.served;
+        EXIT WHEN chosen.groups = '{}';
+        ids := waxwing._lock_jobs(
+          q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups), kinds);
+        -- With a bookmark, such searches take a fiftieth of the time.
+        mark.until := CASE WHEN cardinality(chosen.groups) = 1
+          AND cardinality(ids) = least(free, chosen.rooms[1]) AND cardinality(ids) >= 4
+          THEN mark.since + least((clock_timestamp() - mark.since) * 50, '10 s') END;
+      END IF;
     END IF;
     RETURN QUERY WITH started AS (
       UPDATE waxwing.jobs j
@@ -266,7 +262,7 @@ BEGIN
   marked := replace(regexp_replace(marked, '\\u(?:0000|d[89a-f]..)', chr(2), 'gi'), chr(1), '\');
   answer := replace(marked, chr(2), '\ufffd');
   other := replace(marked, chr(2), '?');
-  -- A member has a mark if it depends on the replacement. `_answer_event` wraps its answer.
+  -- A member has a mark if it depends on the replacement. The answer of an event is wrapped.
   PERFORM waxwing._refuse(400,
     format('the member %s contains \u0000 or half of a surrogate pair', member),
     'remove this character, or encode the value as base64')
@@ -351,7 +347,7 @@ CREATE OR REPLACE FUNCTION waxwing.take(queue text, count integer DEFAULT 1, nam
 RETURNS TABLE (id bigint, ticket uuid, kind text, grp text, attempt integer, payload json)
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
-SET plan_cache_mode = force_generic_plan AS $$
+SET plan_cache_mode = force_generic_plan SET enable_sort = off AS $$
 DECLARE
   q waxwing.queues;
 BEGIN

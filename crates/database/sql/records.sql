@@ -71,5 +71,27 @@ BEGIN
   RETURN NULL;
 END $$;
 
-CREATE OR REPLACE TRIGGER job_deleted AFTER DELETE ON waxwing.jobs
-FOR EACH ROW WHEN (NOT starts_with(OLD.queue, '_state:')) EXECUTE FUNCTION waxwing._job_deleted();
+CREATE OR REPLACE TRIGGER job_deleted AFTER DELETE ON waxwing.jobs FOR EACH ROW
+WHEN (NOT starts_with(OLD.queue, '_state:')
+  AND current_setting('waxwing.expires', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION waxwing._job_deleted();
+
+-- Deletes old jobs with one statement, without that trigger. Returns whether more of them may wait.
+CREATE OR REPLACE FUNCTION waxwing._expire_jobs() RETURNS boolean LANGUAGE plpgsql AS $$
+DECLARE
+  ids bigint[] := array(
+    SELECT old.id FROM unnest('{done,failed}'::text[]) s, LATERAL (
+      SELECT id FROM waxwing.jobs
+      WHERE status = s COLLATE "C" AND status <> 'ready' AND due <= now()
+      ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) old);
+  setting text;
+BEGIN
+  IF ids <> '{}' THEN
+    setting := set_config('waxwing.expires', 'on', true);
+    WITH traces AS (DELETE FROM waxwing.job_traces WHERE job = ANY (ids)),
+    records AS (DELETE FROM waxwing.job_records WHERE job_id = ANY (ids))
+    DELETE FROM waxwing.jobs WHERE id = ANY (ids);
+    setting := set_config('waxwing.expires', '', true);
+  END IF;
+  RETURN cardinality(ids) >= 1000;
+END $$;

@@ -12,13 +12,17 @@ BEGIN
     CREATE TYPE waxwing.results AS (ids bigint[], tickets uuid[], outcomes text[], details text[]);
     -- Each of these queues may start its count of jobs, and all of them together `slots`.
     CREATE TYPE waxwing.offers AS (slots integer, namespaces text[], queues text[], counts integer[]);
-    -- | type        | meaning                              | columns          |
-    -- | postponed   | the node must send this result again | ticket           |
-    -- | revoked     | the node must close this call        | ticket           |
-    -- | sweep_again | more jobs are due                    |                  |
-    -- | job         | a job has started                    | up to is_of_page |
-    -- | event       | an event has started                 | all              |
-    -- | ready_queue | this queue has ready jobs            | namespace, queue |
+    -- | type        | meaning                                 | columns              |
+    -- | postponed   | the node must send this result again    | ticket               |
+    -- | refused     | the node must send this run in parts    | up to grp            |
+    -- | revoked     | the node must close this call           | ticket               |
+    -- | reply       | the node must publish this reply        | grp (topic), payload |
+    -- | effects     | runs may have added messages or jobs    |                      |
+    -- | sweep_again | more jobs are due                       |                      |
+    -- | job         | a job has started                       | up to is_of_page     |
+    -- | event       | an event has started                    | all                  |
+    -- | follower    | an event may follow that of this ticket | see `_followers`     |
+    -- | ready_queue | this queue has ready jobs               | namespace, queue     |
     -- A job has its traceparent in `state`, and the microseconds of its uid in `time_ms`.
     CREATE TYPE waxwing.round_row AS (
       type text, namespace text, queue text, id bigint, ticket text, kind text, grp text,
@@ -34,6 +38,7 @@ CREATE OR REPLACE FUNCTION waxwing._sweep() RETURNS boolean LANGUAGE plpgsql AS 
 DECLARE
   job waxwing.jobs;
   moved integer;
+  has_old boolean;
 BEGIN
   FOR job IN SELECT * FROM waxwing.jobs WHERE status = 'running' AND due <= now()
     ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED
@@ -49,11 +54,7 @@ BEGIN
   PERFORM waxwing._clear_suspects();
   PERFORM waxwing._sweep_events();
   PERFORM waxwing._sweep_progress();
-  DELETE FROM waxwing.jobs WHERE id = ANY (array(
-    SELECT old.id FROM unnest('{done,failed}'::text[]) s, LATERAL (
-      SELECT id FROM waxwing.jobs
-      WHERE status = s COLLATE "C" AND status <> 'ready' AND due <= now()
-      ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED) old));
+  has_old := waxwing._expire_jobs();
   UPDATE waxwing.jobs j SET status = 'ready', turn = d.turn
   FROM (
     SELECT id, nextval('waxwing.turns') AS turn FROM (
@@ -62,7 +63,7 @@ BEGIN
   ) d WHERE j.id = d.id;
   GET DIAGNOSTICS moved = ROW_COUNT;
   IF moved < 1000 THEN
-    RETURN false;
+    RETURN has_old;
   END IF;
   -- Many jobs are due. The newest jobs of other groups don't wait for the group at the front.
   SELECT * INTO job FROM waxwing.jobs WHERE status = 'scheduled' ORDER BY due LIMIT 1;
@@ -110,7 +111,9 @@ END $$;
 --
 -- | outcome  | detail          | meaning                                           |
 -- | done     | perhaps JSON    | the job is done, with this result and no effects  |
--- | answer   | the answer      | for an event, see `_answer_event`                 |
+-- | answer   | the answer      | for an event, see `_end_events`                   |
+-- | event    | the same        | left to `_store_runs`, like `follower`            |
+-- | again    |                 | no attempt; the event's answer is discarded       |
 -- | error    | the reason      | a failed attempt                                  |
 -- | oversize | the reason      | a failed attempt; a page learns the cause         |
 -- | crashed  | the reason      | a failed attempt; the job becomes a suspect       |
@@ -127,9 +130,11 @@ DECLARE
   hint text;
   is_final boolean;
 BEGIN
-  done := waxwing._store_done(ROW('{%}', NULL, true), (ids, tickets, outcomes, details));
+  IF 'done' = ANY (outcomes) THEN
+    done := waxwing._store_done(ROW('{%}', NULL, true), (ids, tickets, outcomes, details));
+  END IF;
   FOR result IN SELECT * FROM unnest(ids, tickets, outcomes, details) r (id, ticket, outcome, detail)
-    WHERE r.outcome <> 'done'
+    WHERE r.outcome NOT IN ('done', 'event', 'follower')
   LOOP
     is_final := false;
     IF result.outcome = 'answer' THEN
@@ -137,7 +142,8 @@ BEGIN
         -- A lock from outside this block would make a multixact, whose dead index entries stay.
         SELECT * INTO job FROM waxwing.jobs WHERE id = result.id AND ticket = result.ticket FOR UPDATE;
         IF FOUND AND waxwing._is_state(job.queue) THEN
-          PERFORM waxwing._answer_event(job, result.detail::json);
+          PERFORM waxwing._answer_events(
+            (ARRAY[job.id], ARRAY[job.ticket], '{event}', ARRAY[result.detail]), false);
         ELSIF FOUND THEN
           PERFORM waxwing._answer_at_once(job, result.detail::json);
         END IF;
@@ -145,6 +151,8 @@ BEGIN
       EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
         result.outcome := 'running';
         RETURN NEXT result.ticket;
+      WHEN SQLSTATE 'WXOLD' THEN
+        result.outcome := 'again';
       WHEN OTHERS THEN
         GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
         result.outcome := CASE SQLSTATE WHEN 'WX413' THEN 'oversize' ELSE 'error' END;
@@ -156,6 +164,9 @@ BEGIN
     CONTINUE WHEN NOT FOUND;
     IF result.outcome = 'running' THEN
       UPDATE waxwing.jobs SET due = clock_timestamp() + waxwing._ticket_time(queue)
+      WHERE id = job.id;
+    ELSIF result.outcome = 'again' THEN
+      UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
       WHERE id = job.id;
     ELSIF result.outcome = 'error' THEN
       PERFORM waxwing._fail_attempt(job, result.detail, is_final);
@@ -182,10 +193,12 @@ BEGIN
   RETURN (q.pull OR q.paused) IS NOT TRUE;
 END $$;
 
+DROP FUNCTION IF EXISTS waxwing._start_offered(waxwing.offers, integer[], integer[]);
+
 -- Starts jobs and events in the offered queues. The queue i shares the limit `rooms[lanes[i]]` with
--- the other queues of its handler. NULL is no limit.
+-- the other queues of its handler. NULL is no limit. Its events have up to `followers[i]` followers.
 CREATE OR REPLACE FUNCTION waxwing._start_offered(
-  offers waxwing.offers, lanes integer[], rooms integer[]
+  offers waxwing.offers, lanes integer[], rooms integer[], followers integer[]
 ) RETURNS SETOF waxwing.round_row LANGUAGE plpgsql AS $$
 DECLARE
   slots integer := offers.slots;
@@ -204,6 +217,8 @@ BEGIN
     CONTINUE WHEN q.pull;
     wanted := least(slots, offers.counts[i], rooms[lanes[i]]);
     taken := array(SELECT j FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j);
+    started := cardinality(taken);
+    CONTINUE WHEN started = 0;
     -- These statements follow the take, so they see the latest state, and the trace of each job.
     IF waxwing._is_state(q.name) THEN
       RETURN QUERY SELECT 'event', j.namespace, j.queue, j.id, j.ticket::text, j.kind, j.grp,
@@ -212,6 +227,9 @@ BEGIN
         coalesce(s.version, 0), floor(extract(epoch FROM clock_timestamp()) * 1000)::bigint
       FROM unnest(taken) j LEFT JOIN waxwing.suspects x ON x.job_id = j.id
       LEFT JOIN waxwing.states s ON s.namespace = j.namespace AND s.topic = j.grp;
+      IF followers[i] > 0 AND q.rate IS NULL THEN
+        RETURN QUERY SELECT * FROM waxwing._followers(taken, followers[i]);
+      END IF;
     ELSE
       RETURN QUERY SELECT 'job', j.namespace, j.queue, j.id, j.ticket::text, j.kind, j.grp,
         j.attempt, j.payload, q.timeout, q.calls, q.concurrency, x.runs_alone IS TRUE,
@@ -220,7 +238,6 @@ BEGIN
       FROM unnest(taken) j LEFT JOIN waxwing.suspects x ON x.job_id = j.id
       LEFT JOIN waxwing.job_traces t ON t.job = j.id;
     END IF;
-    GET DIAGNOSTICS started = ROW_COUNT;
     slots := slots - started;
     IF lanes[i] IS NOT NULL THEN
       rooms[lanes[i]] := rooms[lanes[i]] - started;
@@ -260,14 +277,18 @@ BEGIN
   notice.queue := name.queue;
 END $$;
 
+DROP FUNCTION IF EXISTS waxwing._run_round(
+  text, integer, waxwing.results, boolean, waxwing.offers, waxwing.queue_name, integer[], integer[]);
+
 -- Stores results, sweeps, starts jobs, and lists the queues for the next round.
 CREATE OR REPLACE FUNCTION waxwing._run_round(
   me text, node_version integer, results waxwing.results, sweeps boolean, offers waxwing.offers,
-  lists_after waxwing.queue_name, lanes integer[] DEFAULT '{}', rooms integer[] DEFAULT '{}'
+  lists_after waxwing.queue_name, lanes integer[] DEFAULT '{}', rooms integer[] DEFAULT '{}',
+  followers integer[] DEFAULT '{}'
 ) RETURNS SETOF waxwing.round_row LANGUAGE plpgsql
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_mergejoin = off SET enable_hashjoin = off
-SET lock_timeout = '2s' AS $$
+SET enable_sort = off SET lock_timeout = '2s' AS $$
 DECLARE
   ticket uuid;
   name waxwing.queue_name;
@@ -276,11 +297,16 @@ DECLARE
 BEGIN
   setting := set_config('waxwing.notify', 'off', true);
   IF cardinality(results.ids) > 0 THEN
-    FOR ticket IN
-      SELECT waxwing._store(results.ids, results.tickets, results.outcomes, results.details)
-    LOOP
-      RETURN NEXT waxwing._notice('postponed', ticket => ticket);
-    END LOOP;
+    IF 'event' = ANY (results.outcomes) THEN
+      RETURN QUERY SELECT * FROM waxwing._store_runs(me, results);
+    END IF;
+    IF NOT results.outcomes <@ '{event,follower}' THEN
+      FOR ticket IN
+        SELECT waxwing._store(results.ids, results.tickets, results.outcomes, results.details)
+      LOOP
+        RETURN NEXT waxwing._notice('postponed', ticket => ticket);
+      END LOOP;
+    END IF;
     IF 'running' = ANY (results.outcomes) THEN
       RETURN QUERY SELECT n.*
       FROM unnest(results.ids, results.tickets, results.outcomes) r (id, ticket, outcome),
@@ -296,11 +322,12 @@ BEGIN
     RETURN;
   END IF;
   IF sweeps THEN
+    PERFORM waxwing._excuse_pause();
     IF waxwing._sweep() THEN
       RETURN NEXT waxwing._notice('sweep_again');
     END IF;
   END IF;
-  RETURN QUERY SELECT * FROM waxwing._start_offered(offers, lanes, rooms);
+  RETURN QUERY SELECT * FROM waxwing._start_offered(offers, lanes, rooms, followers);
   FOREACH name IN ARRAY waxwing._ready_queues(lists_after) LOOP
     RETURN NEXT waxwing._notice('ready_queue', name => name);
   END LOOP;

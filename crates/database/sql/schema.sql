@@ -213,6 +213,9 @@ CREATE TABLE IF NOT EXISTS waxwing.outbox (
 ) WITH (
   autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000, vacuum_truncate = false
 );
+CREATE INDEX IF NOT EXISTS outbox_tenants ON waxwing.outbox (namespace COLLATE "C", id);
+CREATE INDEX IF NOT EXISTS outbox_replies ON waxwing.outbox (id)
+  WHERE namespace = '_waxwing' AND event = 'reply';
 
 -- `status` is that of HTTP.
 CREATE OR REPLACE FUNCTION waxwing._refuse(status integer, what text, next_step text)
@@ -263,10 +266,15 @@ BEGIN
   END IF;
 END $$;
 
+CREATE OR REPLACE FUNCTION waxwing._is_valid_event(event text)
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT octet_length(event) BETWEEN 1 AND 255 AND event !~ '^\s*(phx_|presence_|chan_reply_|gap\s*$)'
+$$;
+
 CREATE OR REPLACE FUNCTION waxwing._check_event(event text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-  PERFORM waxwing._check_text('event', event, 1, 255);
-  IF event ~ '^\s*(phx_|presence_|chan_reply_|gap\s*$)' THEN
+  IF waxwing._is_valid_event(event) IS NOT TRUE THEN
+    PERFORM waxwing._check_text('event', event, 1, 255);
     PERFORM waxwing._refuse(400, format('the event %L is reserved', event), 'use another name');
   END IF;
 END $$;

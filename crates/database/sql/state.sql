@@ -1,5 +1,5 @@
 -- Topics with state. An event is a job whose group is its topic. Its payload has the members of its
--- call. A timer is a scheduled event with its name as `key`.
+-- call. A timer is a scheduled event with its name as `key`. runs.sql stores the answers.
 --
 -- Invariants:
 --
@@ -101,7 +101,57 @@ BEGIN
   RETURN event;
 END $$;
 
--- Stores the events that a node has received, and returns one row for each.
+-- Stores the events with one statement, and returns their ids. Returns NULL, or raises an error, if
+-- one of them needs the checks of `_store_events`.
+CREATE OR REPLACE FUNCTION waxwing._store_plain_events(
+  namespaces text[], topics text[], bodies text[], sources text[], onces text[],
+  replies_to text[], seconds float8[]
+) RETURNS bigint[] LANGUAGE plpgsql AS $$
+DECLARE
+  ids bigint[];
+BEGIN
+  IF 'page' = ANY (sources) THEN
+    PERFORM FROM (SELECT DISTINCT * FROM unnest(namespaces, topics)) t (name, topic), LATERAL (
+      SELECT FROM waxwing.jobs WHERE namespace = t.name COLLATE "C" AND status = 'ready'
+        AND queue = waxwing._queue_of(t.topic) COLLATE "C" AND grp = t.topic COLLATE "C"
+      ORDER BY priority, turn OFFSET greatest(0, 1000 - cardinality(topics)) LIMIT 1) crowded;
+    IF FOUND THEN
+      RETURN NULL;
+    END IF;
+  END IF;
+  WITH given AS MATERIALIZED (
+    SELECT e.*, coalesce(r.event, r.type) AS kind,
+      CASE WHEN source = 'request' THEN r.once ELSE e.leave END AS once,
+      CASE WHEN source = 'request' THEN format('{%s"type":"event","event":%s,"payload":%s%s}',
+        '"traceparent":"' || r.traceparent || '",', to_json(r.event),
+        coalesce(body::json->'payload', '{}'), ',"user":' || to_json(r."user")) ELSE body END AS call,
+      octet_length(topic) BETWEEN 1 AND 1024 AND octet_length(body) <= 262144
+        AND strpos(body, '\u0000') = 0 AND (source <> 'request' OR
+          namespace COLLATE "C" ~ '^[A-Za-z0-9][A-Za-z0-9._-]*$' AND octet_length(namespace) <= 64
+          AND waxwing._is_valid_event(r.event)
+          AND octet_length(concat(r."user", r.once)) <= 1024
+          AND (r.traceparent IS NULL OR waxwing._is_traceparent(r.traceparent))
+          AND array(SELECT json_object_keys(body::json)) <@ '{event,payload,user,once,traceparent}'
+        ) AS is_plain
+    FROM unnest(namespaces, topics, bodies, sources, onces, replies_to, seconds)
+        e (namespace, topic, body, source, leave, reply_to, within),
+      json_to_record(body::json) r (type text, event text, "user" text, once text, traceparent text)
+  ), added AS (
+    INSERT INTO waxwing.jobs (namespace, queue, grp, status, kind, payload, once, reply_to, expires)
+    SELECT namespace, waxwing._queue_of(topic), topic, 'ready', kind, call::json, once, reply_to,
+      CASE WHEN source = 'page' THEN clock_timestamp() + within * interval '1 s' END
+    FROM given WHERE NOT EXISTS (SELECT FROM given WHERE is_plain IS NOT TRUE)
+    RETURNING id
+  )
+  SELECT array_agg(id) INTO ids FROM added;
+  RETURN ids;
+END $$;
+
+DROP FUNCTION IF EXISTS
+  waxwing._store_events(text[], text[], text[], text[], text[], text[], float8[]);
+
+-- Stores the events that a node has received, and returns one row for each. The dispatcher needs no
+-- notification of its own events.
 --
 -- | source  | body                  | also uses                              |
 -- | page    | the members of a call | `seconds`, within which it must start  |
@@ -115,16 +165,33 @@ END $$;
 -- | refused  | the event is not stored                     | those of the error      |
 CREATE OR REPLACE FUNCTION waxwing._store_events(
   namespaces text[], topics text[], bodies text[], sources text[], onces text[],
-  replies_to text[], seconds float8[]
+  replies_to text[], seconds float8[], notifies boolean DEFAULT true
 ) RETURNS TABLE (
   outcome text, event_id bigint, earlier_reply text, error_state text, error_text text,
   error_hint text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
-SET plan_cache_mode = force_generic_plan SET lock_timeout = '200ms' AS $$
+SET plan_cache_mode = force_generic_plan SET enable_sort = off SET lock_timeout = '200ms' AS $$
 DECLARE
   job waxwing.jobs;
+  ids bigint[];
 BEGIN
+  BEGIN
+    ids := waxwing._store_plain_events(namespaces, topics, bodies, sources, onces, replies_to, seconds);
+  EXCEPTION WHEN OTHERS THEN
+    PERFORM set_config('lock_timeout', '2ms', true) WHERE SQLSTATE = '55P03';
+  END;
+  IF ids IS NOT NULL THEN
+    IF notifies THEN
+      PERFORM waxwing._wake('jobs');
+    END IF;
+    FOR i IN 1..cardinality(ids) LOOP
+      outcome := CASE WHEN replies_to[i] IS NULL THEN 'stored' ELSE 'awaited' END;
+      event_id := ids[i];
+      RETURN NEXT;
+    END LOOP;
+    RETURN;
+  END IF;
   FOR i IN 1..cardinality(topics) LOOP
     BEGIN
       IF sources[i] = 'page' AND EXISTS (
@@ -158,12 +225,39 @@ BEGIN
   END LOOP;
 END $$;
 
--- Whether an event of this topic waits for its next attempt.
-CREATE OR REPLACE FUNCTION waxwing._is_blocked(in_namespace text, topic text)
-RETURNS boolean LANGUAGE plpgsql AS $$
+DROP FUNCTION IF EXISTS waxwing._is_blocked;
+
+-- Like `_choose_groups`, for topics. A topic has room unless an event of it is running or held.
+CREATE OR REPLACE FUNCTION waxwing._choose_topics(
+  q waxwing.queues, free integer, running jsonb, INOUT served text, OUT groups text[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+  start text COLLATE "C" := served;
+  last_held text;
 BEGIN
-  PERFORM FROM waxwing.jobs WHERE namespace = in_namespace AND grp = topic AND status || '' = 'held';
-  RETURN FOUND;
+  WITH RECURSIVE ring (topic, has_wrapped, has_room, chosen, held) AS (
+    SELECT start, false, false, 0, 0
+    UNION ALL
+    SELECT n.grp, n.has_wrapped, s.obstacle IS NULL, r.chosen + (s.obstacle IS NULL)::integer,
+      r.held + (s.obstacle = 'held' IS TRUE)::integer
+    FROM ring r, LATERAL (
+      (SELECT grp, r.has_wrapped FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+        AND status = 'ready' AND grp > r.topic ORDER BY grp LIMIT 1)
+      UNION ALL
+      (SELECT grp, true FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+        AND status = 'ready' AND NOT r.has_wrapped ORDER BY grp LIMIT 1)
+      LIMIT 1
+    ) n, LATERAL (
+      SELECT CASE WHEN running ? n.grp THEN 'running' ELSE (SELECT 'held' FROM waxwing.jobs
+        WHERE namespace = q.namespace AND grp = n.grp AND status || '' = 'held' LIMIT 1) END AS obstacle
+      OFFSET 0
+    ) s
+    WHERE r.chosen < free AND r.held < 200 AND NOT (n.has_wrapped AND n.grp > start)
+  )
+  SELECT coalesce(array_agg(topic) FILTER (WHERE has_room), '{}'), min(topic) FILTER (WHERE held = 200)
+  INTO groups, last_held FROM ring;
+  -- The next round continues behind many topics with a held event.
+  served := coalesce(groups[cardinality(groups)], last_held, served);
 END $$;
 
 -- Locks the first ready event of each topic. A topic starts no event if another transaction has
@@ -183,16 +277,20 @@ BEGIN
     ) unlocked);
 END $$;
 
--- Sends a JSON object to the node that waits for this event. `reply_to` has the node's topic and its
--- number for the event. The reply follows the messages of the answer in the outbox.
+-- `reply_to` has the topic of the node that waits for an event, and its number for the event.
+CREATE OR REPLACE FUNCTION waxwing._reply_json(reply_to text, member text, value text)
+RETURNS json LANGUAGE sql STABLE AS $$
+  SELECT format('{"number":%s,"%s":%s}', split_part(reply_to, ' ', 2), member, value)::json
+$$;
+
+-- Sends a reply through the outbox, behind the messages of the answer. `columns` has its tenant.
 CREATE OR REPLACE FUNCTION waxwing._reply(job waxwing.jobs, member text, value text)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
   IF job.reply_to IS NOT NULL THEN
-    INSERT INTO waxwing.outbox (namespace, topic, event, payload, size)
+    INSERT INTO waxwing.outbox (namespace, topic, event, payload, size, columns)
     VALUES ('_waxwing', split_part(job.reply_to, ' ', 1), 'reply',
-      format('{"number":%s,"%s":%s}', split_part(job.reply_to, ' ', 2), member, value)::json,
-      octet_length(value));
+      waxwing._reply_json(job.reply_to, member, value), octet_length(value), ARRAY[job.namespace]);
   END IF;
 END $$;
 
@@ -272,82 +370,45 @@ BEGIN
     effect->>'once', budget);
 END $$;
 
--- Stores the answer for a running event that is locked. `result` has the `version` of the call, and
--- the `answer`, whose status, response and effects for pages the node has checked.
-CREATE OR REPLACE FUNCTION waxwing._answer_event(job waxwing.jobs, result json)
-RETURNS void LANGUAGE plpgsql SET lock_timeout = '5ms' AS $$
+-- Carries out the effects of an event's answer, and returns those that are for its page.
+CREATE OR REPLACE FUNCTION waxwing._apply_effects(
+  job waxwing.jobs, list json, OUT for_page json, OUT publishes boolean
+) LANGUAGE plpgsql AS $$
 DECLARE
-  answer json;
-  new_state json;
   effects json[];
+  immediate integer;
   effect json;
-  for_page json[] := '{}';
-  stored bigint;
+  others json[] := '{}';
   share integer;
-  summary text;
   trace text;
 BEGIN
-  result := waxwing._readable(result);
-  answer := result->'answer';
-  new_state := answer->'state';
-  SELECT version INTO stored FROM waxwing.states
-  WHERE namespace = job.namespace AND topic = job.grp FOR UPDATE;
-  stored := coalesce(stored, 0);
-  IF stored <> (result->>'version')::bigint THEN
-    -- An operator has deleted the state meanwhile.
-    UPDATE waxwing.jobs SET status = 'ready', ticket = NULL, attempt = attempt - 1, due = ready_since
-    WHERE id = job.id;
-    RETURN;
-  ELSIF json_typeof(new_state) = 'null' THEN
-    DELETE FROM waxwing.states WHERE namespace = job.namespace AND topic = job.grp;
-    stored := 0;
-  ELSIF octet_length(new_state::text) > 262144 THEN
-    PERFORM waxwing._refuse(413,
-      format('the state has %s bytes, and the limit is 256 KiB', octet_length(new_state::text)),
-      'store the data in a table, or divide it among several topics');
-  ELSIF new_state IS NOT NULL THEN
-    stored := stored + 1;
-    INSERT INTO waxwing.states VALUES (job.namespace, job.grp, stored, new_state, clock_timestamp())
-    ON CONFLICT (namespace, topic) DO UPDATE
-    SET version = stored, state = new_state, changed = excluded.changed;
+  SELECT coalesce(array_agg(e), '{}'), count(*) FILTER (WHERE waxwing._is_immediate(e))
+  INTO effects, immediate FROM json_array_elements(list) e;
+  share := coalesce(job.budget, 1000) / nullif(immediate, 0) - 1;
+  IF share < 0 THEN
+    PERFORM waxwing._refuse(508, 'events cause further events without end, and the limit is 1,000',
+      'end the chain of send and timer effects, or continue it with a timer of 100 ms or more');
   END IF;
-  summary := format('{"status":"%s","response":%s,"version":%s',
-    coalesce(answer->>'status', 'ok'), coalesce(answer->>'response', '{}'), stored);
-  IF job.once IS NULL THEN
-    DELETE FROM waxwing.jobs WHERE id = job.id;
-  ELSE
-    UPDATE waxwing.jobs SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h',
-      reply_to = NULL, reply = (summary || '}')::json
-    WHERE id = job.id;
-  END IF;
-  IF answer->>'effects' <> '[]' THEN
-    effects := array(SELECT json_array_elements((answer->>'effects')::json));
-    SELECT coalesce(job.budget, 1000) / count(*) - 1 INTO share
-    FROM unnest(effects) e WHERE waxwing._is_immediate(e) HAVING count(*) > 0;
-    IF share < 0 THEN
-      PERFORM waxwing._refuse(508, 'events cause further events without end, and the limit is 1,000',
-        'end the chain of send and timer effects, or continue it with a timer of 100 ms or more');
-    END IF;
-    trace := waxwing._swap_trace(waxwing._trace_in(job.payload::text));
-    FOREACH effect IN ARRAY effects LOOP
-      CASE effect->>'type'
-      WHEN 'publish' THEN
-        PERFORM waxwing._publish_effect(job, effect, own_topic => job.grp);
-      WHEN 'job' THEN
-        PERFORM waxwing._enqueue_json(job.namespace, effect->>'queue', effect, '{type,queue}');
-      WHEN 'send' THEN
-        PERFORM waxwing._send_effect(job, effect, share);
-      WHEN 'timer' THEN
-        PERFORM waxwing._set_timer(job, effect,
-          CASE WHEN waxwing._is_immediate(effect) THEN coalesce(share, 0) END);
-      ELSE
-        for_page := for_page || effect;
-      END CASE;
-    END LOOP;
-    trace := waxwing._swap_trace(trace);
-  END IF;
-  PERFORM waxwing._reply(job, 'answer', summary ||
-    CASE WHEN waxwing._is_of_page(job) THEN ',"effects":' || to_json(for_page) ELSE '' END || '}');
+  publishes := false;
+  trace := waxwing._swap_trace(waxwing._trace_in(job.payload::text));
+  FOREACH effect IN ARRAY effects LOOP
+    CASE effect->>'type'
+    WHEN 'publish' THEN
+      PERFORM waxwing._publish_effect(job, effect, own_topic => job.grp);
+      publishes := true;
+    WHEN 'job' THEN
+      PERFORM waxwing._enqueue_json(job.namespace, effect->>'queue', effect, '{type,queue}');
+    WHEN 'send' THEN
+      PERFORM waxwing._send_effect(job, effect, share);
+    WHEN 'timer' THEN
+      PERFORM waxwing._set_timer(job, effect,
+        CASE WHEN waxwing._is_immediate(effect) THEN coalesce(share, 0) END);
+    ELSE
+      others := others || effect;
+    END CASE;
+  END LOOP;
+  trace := waxwing._swap_trace(trace);
+  for_page := to_json(others);
 END $$;
 
 -- Makes held events ready, which keep their turn. Drops the events of pages that are too late.

@@ -9,12 +9,17 @@
 
 CREATE TABLE IF NOT EXISTS waxwing.job_traces (job bigint PRIMARY KEY, traceparent text NOT NULL);
 
+CREATE OR REPLACE FUNCTION waxwing._is_traceparent(value text)
+RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT value COLLATE "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
+$$;
+
 -- An invalid value must not fail the application's transaction.
 CREATE OR REPLACE FUNCTION waxwing._traceparent() RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-  value text COLLATE "C" := nullif(current_setting('waxwing.traceparent', true), '');
+  value text := nullif(current_setting('waxwing.traceparent', true), '');
 BEGIN
-  IF value !~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$' THEN
+  IF NOT waxwing._is_traceparent(value) THEN
     RAISE WARNING 'waxwing.traceparent is invalid, so the trace ends here'
     USING HINT = 'set a W3C traceparent of version 00, or an empty text';
     RETURN NULL;

@@ -1,19 +1,21 @@
-//! The calls for jobs and events, and what their answers mean. `waxwing._answer` reads the members
+//! The calls for jobs, and what answers and failures mean. `waxwing._answer` reads the members
 //! of a job's answer, so that handlers and workers that pull have the same rules.
 
+use std::borrow::Cow;
 use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::Deserialize;
+use serde_json::Value;
 use serde_json::value::RawValue;
-use serde_json::{Value, json};
 use tokio_postgres::Row;
 use tokio_postgres::types::{FromSql, Type};
 use waxwing_base::traceparent;
-use waxwing_handlers::{Answer, split_answers};
-use waxwing_pubsub::web::is_reserved;
+use waxwing_handlers::split_answers;
 use waxwing_webhook::{Call, RequestError, random_id};
+
+use crate::runs::Answers;
 
 /// A request that fails after this time has probably met a time limit of the web server.
 const LONG_REQUEST: Duration = Duration::from_secs(10);
@@ -23,14 +25,16 @@ const LONG_REQUEST: Duration = Duration::from_secs(10);
 pub(crate) struct Ticket {
     pub(crate) job: i64,
     pub(crate) text: String,
-    /// Present for an event: the version of the state in its call.
-    pub(crate) version: Option<i64>,
-    /// A page has given its event a reserved name. Many handlers publish under the name that they
-    /// have received.
-    has_reserved_name: bool,
     /// This field and the next are columns of `waxwing.suspects`.
     pub(crate) runs_alone: bool,
     pub(crate) needs_probe: bool,
+}
+
+impl Ticket {
+    pub(crate) fn of(row: &Row) -> Self {
+        let (runs_alone, needs_probe) = (row.get("runs_alone"), row.get("needs_probe"));
+        Self { job: row.get("id"), text: row.get("ticket"), runs_alone, needs_probe }
+    }
 }
 
 /// A row of the table above `waxwing._store`.
@@ -39,8 +43,8 @@ pub(crate) enum Outcome {
     /// Perhaps with a result.
     Done(Option<String>),
     Answer(String),
-    /// The argument of `waxwing._answer_event`.
-    Event(String),
+    Run(Answers),
+    Again,
     Error(String),
     Oversize(String),
     Crashed(String),
@@ -64,10 +68,32 @@ impl Outcome {
         }
     }
 
+    pub(crate) fn of_job(answer: &RawValue) -> Self {
+        match serde_json::from_str(answer.get()) {
+            Ok(Head { status: "done", effects, result })
+                if answer.get().starts_with('{') && effects.is_none_or(|it| it.get() == "[]") =>
+            {
+                Self::done(answer.get(), result)
+            }
+            _ => Self::Answer(answer.get().to_owned()),
+        }
+    }
+
+    /// The id and the columns of the job, or of each event of a run.
+    pub(crate) fn rows(&self, job: i64) -> Vec<(i64, &'static str, Option<Cow<'_, str>>)> {
+        if let Self::Run(answers) = self {
+            return answers.rows().map(|(job, name, it)| (job, name, Some(it.into()))).collect();
+        }
+        let (name, detail) = self.columns();
+        vec![(job, name, detail.map(Cow::from))]
+    }
+
     pub(crate) fn columns(&self) -> (&'static str, Option<&str>) {
         match self {
             Self::Done(result) => ("done", result.as_deref()),
-            Self::Answer(answer) | Self::Event(answer) => ("answer", Some(answer)),
+            Self::Answer(answer) => ("answer", Some(answer)),
+            Self::Run(_) => ("event", None),
+            Self::Again => ("again", None),
             Self::Error(reason) => ("error", Some(reason)),
             Self::Oversize(reason) => ("oversize", Some(reason)),
             Self::Unsent(reason) => ("unsent", Some(reason)),
@@ -81,7 +107,8 @@ impl Outcome {
     /// The label in metrics.
     pub(crate) fn label(&self) -> &'static str {
         match self {
-            Self::Done(_) | Self::Event(_) => "done",
+            Self::Done(_) | Self::Run(_) => "done",
+            Self::Again => "again",
             Self::Answer(answer) => match serde_json::from_str::<Head<'_>>(answer) {
                 Ok(Head { status: "done", .. }) => "done",
                 Ok(Head { status: "failed", .. }) => "failed",
@@ -104,7 +131,7 @@ struct Head<'a> {
 }
 
 /// The text of a `json` column. With a cast to `text`, each function of a round would copy it.
-struct Json<'a>(&'a str);
+pub(crate) struct Json<'a>(pub(crate) &'a str);
 
 impl<'a> FromSql<'a> for Json<'a> {
     fn from_sql(_: &Type, raw: &'a [u8]) -> Result<Self, Box<dyn Error + Sync + Send>> {
@@ -116,40 +143,22 @@ impl<'a> FromSql<'a> for Json<'a> {
     }
 }
 
-/// Reads a row of `waxwing._run_round` that is a job or an event.
-pub(crate) fn call_of(row: &Row, now_ms: u64) -> (Ticket, Call) {
+/// Reads a row of `waxwing._run_round` that is a job.
+pub(crate) fn call_of(row: &Row, now_ms: u64) -> Call {
     let (job, attempt, Json(payload)): (i64, i32, _) =
         (row.get("id"), row.get("attempt"), row.get("payload"));
     let [namespace, queue, kind, group] =
         ["namespace", "queue", "kind", "grp"].map(|name| Value::String(row.get(name)));
-    let is_event = row.get::<_, &str>("type") == "event";
-    let version: Option<i64> = is_event.then(|| row.get("version"));
-    let (label, body, trace) = if let Some(version) = version {
-        let (time, Json(state)): (i64, _) = (row.get("time_ms"), row.get("state"));
-        // The payload of an event is an object with the other members of its call.
-        let (trace, others) = traceparent::split_member(payload).unzip();
-        let others = others.or_else(|| payload.strip_prefix('{')).unwrap_or(payload);
-        let body = format!(
-            r#"{{"id":"event_{job}","namespace":{namespace},"topic":{group},"attempt":{attempt},"time":{time},"state":{state},"version":{version},{others}"#
-        );
-        ("event", body, trace)
-    } else {
-        let (timeout, concurrency): (f64, i32) = (row.get("timeout"), row.get("concurrency"));
-        // As `waxwing._uid`.
-        let uid = format!("{job}-{:x}", row.get::<_, i64>("time_ms"));
-        let body = format!(
-            r#"{{"id":"job_{job}","type":"job","time":{now_ms},"namespace":{namespace},"queue":{queue},"kind":{kind},"group":{group},"attempt":{attempt},"timeout":{timeout},"concurrency":{concurrency},"uid":"{uid}","payload":{payload}}}"#
-        );
-        let trace: Option<Json<'_>> = row.get("state");
-        ("job", body, trace.map(|json| json.0.trim_matches('"')))
-    };
-    let body = traceparent::with_member(body, trace);
-    let id = format!("{label}_{job}").into();
-    let call = Call { id, kind: label, body: body.into(), needs_body: true, goes_alone: false };
-    let has_reserved_name = row.get("is_of_page") && is_reserved(row.get("kind"));
-    let (text, runs_alone, needs_probe) =
-        (row.get("ticket"), row.get("runs_alone"), row.get("needs_probe"));
-    (Ticket { job, text, version, has_reserved_name, runs_alone, needs_probe }, call)
+    let (timeout, concurrency): (f64, i32) = (row.get("timeout"), row.get("concurrency"));
+    // As `waxwing._uid`.
+    let uid = format!("{job}-{:x}", row.get::<_, i64>("time_ms"));
+    let body = format!(
+        r#"{{"id":"job_{job}","type":"job","time":{now_ms},"namespace":{namespace},"queue":{queue},"kind":{kind},"group":{group},"attempt":{attempt},"timeout":{timeout},"concurrency":{concurrency},"uid":"{uid}","payload":{payload}}}"#
+    );
+    let trace: Option<Json<'_>> = row.get("state");
+    let body = traceparent::with_member(body, trace.map(|json| json.0.trim_matches('"')));
+    let id = format!("job_{job}").into();
+    Call { id, kind: "job", body: body.into(), needs_body: true, goes_alone: false }
 }
 
 /// The time limit and the length of lists of the job's queue.
@@ -158,14 +167,14 @@ pub(crate) fn settings_of(row: &Row) -> (Duration, Option<usize>) {
     (timeout, row.get::<_, Option<i32>>("calls").and_then(|calls| calls.try_into().ok()))
 }
 
-/// A call without work. It has the members that handlers read in all calls.
-pub(crate) fn probe(namespace: &str, now_ms: u64) -> Call {
-    let id = random_id("probe");
-    let body = json!({
-        "id": id, "type": "probe", "time": now_ms, "namespace": namespace, "topic": "",
-        "client": "", "payload": {},
-    });
-    Call { id, kind: "probe", body: body.to_string().into(), needs_body: false, goes_alone: false }
+/// A call without work. It has the members that handlers read in all calls. `others` are further
+/// ones, each with a comma before it.
+pub(crate) fn probe_with(namespace: &str, time_ms: u64, others: &str) -> Call {
+    let (id, namespace) = (random_id("probe"), Value::from(namespace));
+    let body = format!(
+        r#"{{"id":"{id}","type":"probe","time":{time_ms},"namespace":{namespace},"topic":"","client":"","payload":{{}}{others}}}"#
+    );
+    Call { id, kind: "probe", body: body.into(), needs_body: false, goes_alone: false }
 }
 
 const fn status_of(error: &RequestError) -> Option<u16> {
@@ -214,12 +223,6 @@ pub(crate) async fn diagnose<F: Future<Output = Result<Bytes, RequestError>>>(
     }
 }
 
-/// Why the queue should slow down. A 504 may be an outage, which then costs fewer attempts.
-pub(crate) fn outage(error: &RequestError, diagnosis: Diagnosis) -> Option<String> {
-    let is_down = matches!(diagnosis, Diagnosis::Down | Diagnosis::Unclear);
-    (is_down || status_of(error) == Some(504)).then(|| describe(error, false))
-}
-
 /// Like `describe`, for a request that has reached the handler and lasted for `time`.
 fn describe_attempt(error: &RequestError, is_job: bool, time: Duration) -> String {
     let may_be_killed =
@@ -235,7 +238,7 @@ fn describe_attempt(error: &RequestError, is_job: bool, time: Duration) -> Strin
     )
 }
 
-fn describe(error: &RequestError, is_job: bool) -> String {
+pub(crate) fn describe(error: &RequestError, is_job: bool) -> String {
     let advice = match error {
         _ if !is_job => error.advice(),
         RequestError::TimedOut(_) => "raise the timeout of the queue, or let workers pull its jobs",
@@ -246,66 +249,46 @@ fn describe(error: &RequestError, is_job: bool) -> String {
 }
 
 /// PostgreSQL would refuse all results for one zero byte.
-fn storable(text: &str) -> String {
+pub(crate) fn storable(text: &str) -> String {
     text.replace('\0', "\u{fffd}")
 }
 
-fn of_event(answer: &RawValue, version: i64, ticket: &Ticket) -> Outcome {
-    #[derive(Deserialize)]
-    struct Failure {
-        status: String,
-        error: String,
-    }
-    let publishes_reserved = |read: &Answer| read.messages.iter().any(|it| is_reserved(&it.event));
-    match Answer::read_for_state(answer) {
-        Ok(read) if ticket.has_reserved_name && publishes_reserved(&read) => Outcome::Error(
-            "the page's event has a reserved name; publish it under another one".to_owned(),
-        ),
-        Ok(_) => Outcome::Event(format!(r#"{{"version":{version},"answer":{answer}}}"#)),
-        Err(what) => Outcome::Error(match serde_json::from_str(answer.get()) {
-            Ok(Failure { status, error }) if status == "failed" => storable(&error),
-            _ => describe(&RequestError::Invalid(what), false),
-        }),
-    }
+/// How a request has ended.
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) body: Result<Bytes, RequestError>,
+    pub(crate) diagnosis: Diagnosis,
+    pub(crate) time: Duration,
 }
 
-/// One outcome for each call of a request.
-pub(crate) fn outcomes(
-    answer: &Result<Bytes, RequestError>,
-    tickets: &[Ticket],
-    is_list: bool,
-    diagnosis: Diagnosis,
-    time: Duration,
-) -> Vec<Outcome> {
-    let (calls, is_job) = (tickets.len(), tickets.iter().all(|it| it.version.is_none()));
-    let of_job = |answer: &RawValue| match serde_json::from_str(answer.get()) {
-        Ok(Head { status: "done", effects, result })
-            if answer.get().starts_with('{') && effects.is_none_or(|it| it.get() == "[]") =>
-        {
-            Outcome::done(answer.get(), result)
-        }
-        _ => Outcome::Answer(answer.get().to_owned()),
-    };
-    let read = |(answer, ticket): (&RawValue, &Ticket)| {
-        ticket.version.map_or_else(|| of_job(answer), |version| of_event(answer, version, ticket))
-    };
-    let body = answer.as_ref().map_err(Clone::clone);
-    let failure = match body
-        .and_then(|body| split_answers(body, calls, is_list).map_err(RequestError::Invalid))
-    {
-        Ok(answers) => return answers.into_iter().zip(tickets).map(read).collect(),
-        Err(error @ RequestError::Unreachable(_)) => Outcome::Unsent(describe(&error, is_job)),
-        Err(error @ RequestError::TooLong) if calls == 1 => {
-            Outcome::Oversize(describe(&error, is_job))
-        }
-        Err(error) => match diagnosis {
-            Diagnosis::Working => Outcome::Error(describe_attempt(&error, is_job, time)),
-            Diagnosis::Crashed => Outcome::Crashed(describe_attempt(&error, is_job, time)),
-            Diagnosis::Down => Outcome::Down(describe(&error, is_job)),
-            Diagnosis::Unclear => Outcome::Unclear(describe(&error, is_job)),
-        },
-    };
-    vec![failure; calls]
+impl Response {
+    /// Why the queue should slow down. A 504 may be an outage, which then costs fewer attempts.
+    pub(crate) fn outage(&self) -> Option<String> {
+        let error = self.body.as_ref().err()?;
+        let is_down = matches!(self.diagnosis, Diagnosis::Down | Diagnosis::Unclear);
+        (is_down || status_of(error) == Some(504)).then(|| describe(error, false))
+    }
+
+    /// One answer for each call, or the outcome of all.
+    pub(crate) fn answers(
+        &self,
+        calls: usize,
+        is_list: bool,
+        is_job: bool,
+    ) -> Result<Vec<&RawValue>, Outcome> {
+        let split = |body| split_answers(body, calls, is_list).map_err(RequestError::Invalid);
+        let answers = self.body.as_deref().map_err(Clone::clone).and_then(split);
+        answers.map_err(|error| match (&error, self.diagnosis) {
+            (RequestError::Unreachable(_), _) => Outcome::Unsent(describe(&error, is_job)),
+            (RequestError::TooLong, _) if calls == 1 => Outcome::Oversize(describe(&error, is_job)),
+            (_, Diagnosis::Working) => Outcome::Error(describe_attempt(&error, is_job, self.time)),
+            (_, Diagnosis::Crashed) => {
+                Outcome::Crashed(describe_attempt(&error, is_job, self.time))
+            }
+            (_, Diagnosis::Down) => Outcome::Down(describe(&error, is_job)),
+            (_, Diagnosis::Unclear) => Outcome::Unclear(describe(&error, is_job)),
+        })
+    }
 }
 
 #[cfg(test)]
@@ -315,7 +298,7 @@ mod tests {
     use futures_util::FutureExt as _;
     use waxwing_webhook::RequestError;
 
-    use super::{Diagnosis, Ticket, describe_attempt, diagnose, outcomes};
+    use super::{Diagnosis, Outcome, Response, describe_attempt, diagnose};
 
     #[test]
     fn late_server_error_names_the_time_limit() {
@@ -328,14 +311,6 @@ mod tests {
 
     #[test]
     fn only_requests_to_working_handlers_count_as_attempts() {
-        let tickets = [Ticket {
-            job: 1,
-            text: String::new(),
-            version: None,
-            has_reserved_name: false,
-            runs_alone: false,
-            needs_probe: false,
-        }];
         let body = |text: &'static str| Ok(text.into());
         let status = |status| Err(RequestError::Status(status));
         let broken = || Err(RequestError::Broken(String::new()));
@@ -367,7 +342,9 @@ mod tests {
                 let diagnosis = answer.as_ref().err().map_or(Diagnosis::Working, |error| {
                     diagnose(error, was_up, probe).now_or_never().unwrap()
                 });
-                outcomes(&answer, &tickets, false, diagnosis, Duration::ZERO)[0].columns().0
+                let response = Response { body: answer.clone(), diagnosis, time: Duration::ZERO };
+                let answers = response.answers(1, false, true);
+                answers.map_or_else(|failure| failure, |it| Outcome::of_job(it[0])).columns().0
             };
             assert_eq!(outcome(None), expected, "{answer:?}, {probed:?}");
             if expected == "unclear" {

@@ -1,7 +1,7 @@
 //! Stores the events that this node receives for topics with state, and waits for their replies.
 //!
-//! One task stores all waiting events with one statement. A reply travels through the outbox to an
-//! internal topic of this node.
+//! One task stores all waiting events with one statement. A reply travels to an internal topic of
+//! this node: through the outbox if it must follow messages, and else right after its commit.
 //!
 //! Invariants:
 //!
@@ -17,13 +17,17 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 use waxwing_base::types::{Namespace, Time};
 use waxwing_handlers::{Answer, Channel, HandlerError, StateStore};
+use waxwing_pubsub::Messages;
+use waxwing_router::Served;
+use waxwing_runtime::supervise::Task;
 
+use crate::calls::Json;
 use crate::connection::Argument;
 use crate::dispatcher::Shared;
 use crate::{DatabaseError, Dispatcher};
@@ -37,7 +41,7 @@ const WAITING_MAX: usize = 10_000;
 const WAITING_BYTES_MAX: usize = 64 << 20;
 /// Each event is a subtransaction, and PostgreSQL gets slower with more than 64 of them.
 const BATCH_MAX: usize = 60;
-const STORE: &str = "SELECT * FROM waxwing._store_events($1, $2, $3, $4, $5, $6, $7)";
+const STORE: &str = "SELECT * FROM waxwing._store_events($1, $2, $3, $4, $5, $6, $7, $8)";
 const OVERSIZE: &str = "the event has changed nothing, because the new state or an effect exceeds \
                         256 KiB; store less, and run `waxwing state show` for the details";
 
@@ -99,6 +103,8 @@ pub(crate) struct Events {
     unstored: mpsc::Sender<Unstored>,
     to_store: tokio::sync::Mutex<mpsc::Receiver<Unstored>>,
     room: Arc<Semaphore>,
+    /// Notified when this node has stored events.
+    pub(crate) stored: Notify,
     next_number: AtomicU64,
     waiters: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
 }
@@ -118,8 +124,19 @@ impl Default for Events {
             unstored,
             to_store: to_store.into(),
             room: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
+            stored: Notify::new(),
             next_number: AtomicU64::new(0),
             waiters: Mutex::default(),
+        }
+    }
+}
+
+impl Events {
+    fn receive(&self, reply: &[u8]) {
+        if let Ok(reply) = serde_json::from_slice::<Reply>(reply)
+            && let Some(waiter) = self.waiters.lock().remove(&reply.number)
+        {
+            let _ = waiter.send(reply);
         }
     }
 }
@@ -263,6 +280,29 @@ impl StateStore for Dispatcher {
     }
 }
 
+/// Passes on the replies that a round has returned. If one is lost, its waiter reaches its limit.
+pub(crate) fn deliver(shared: &Arc<Shared>, replies: &[Row]) {
+    let (own, mut of_others) = (reply_topic(shared), HashMap::<&str, Vec<_>>::new());
+    for row in replies {
+        match (row.get("grp"), row.get("payload")) {
+            (topic, Json(reply)) if topic == own => shared.events.receive(reply.as_bytes()),
+            (topic, Json(reply)) => of_others.entry(topic).or_default().push(reply.as_bytes()),
+        }
+    }
+    for (topic, replies) in of_others {
+        let (broker, topic) = (shared.deps.broker.clone(), topic.to_owned());
+        let messages = Messages::of_event("reply", replies);
+        shared.deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
+            let namespace = Namespace::parse_internal("_waxwing").expect("the name is valid");
+            let sent =
+                broker.publish_for_database(&namespace, &topic, messages, None, Served::None);
+            if let Ok(Some(publish)) = sent.await {
+                publish.confirmed().await;
+            }
+        });
+    }
+}
+
 /// Stores the events, and passes the replies on.
 pub(crate) async fn run(shared: Arc<Shared>) {
     // No event is stored before its reply can arrive.
@@ -272,11 +312,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
             // After a gap, the waiters reach their time limit.
             for batch in replies.next().await.into_iter().flatten() {
                 for (payload, _) in batch.messages().iter() {
-                    if let Ok(reply) = serde_json::from_slice::<Reply>(payload)
-                        && let Some(waiter) = shared.events.waiters.lock().remove(&reply.number)
-                    {
-                        let _ = waiter.send(reply);
-                    }
+                    shared.events.receive(payload);
                 }
             }
         }
@@ -311,7 +347,8 @@ async fn store(shared: &Shared, batch: Vec<Unstored>) {
     let sources = texts(|it| Some(it.source.name()));
     let left = |it: &Unstored| (it.since + START_WITHIN).since(now).as_secs_f64();
     let seconds: Vec<_> = batch.iter().map(left).collect();
-    let arguments: [Argument<'_>; 7] = [
+    let notifies = !shared.dispatches();
+    let arguments: [Argument<'_>; 8] = [
         (&namespaces, Type::TEXT_ARRAY),
         (&topics, Type::TEXT_ARRAY),
         (&bodies, Type::TEXT_ARRAY),
@@ -319,9 +356,10 @@ async fn store(shared: &Shared, batch: Vec<Unstored>) {
         (&onces, Type::TEXT_ARRAY),
         (&replies_to, Type::TEXT_ARRAY),
         (&seconds, Type::FLOAT8_ARRAY),
+        (&notifies, Type::BOOL),
     ];
     let rows = shared.database.rows(STORE, &arguments).await;
-    shared.new_jobs.notify_one();
+    shared.events.stored.notify_one();
     for (at, event) in batch.into_iter().enumerate() {
         let stored = rows.as_ref().map_err(Clone::clone).and_then(|rows| read(&rows[at]));
         let _ = event.stored.send(stored);

@@ -6,12 +6,16 @@
 //! Invariant: a result stays in memory until a round has stored it, also without the role.
 
 mod lanes;
+mod requests;
+mod results;
+mod topics;
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 use tokio_postgres::Row;
@@ -19,17 +23,20 @@ use tokio_postgres::types::Type;
 use waxwing_base::types::{Namespace, Time};
 use waxwing_rights::Handler;
 use waxwing_runtime::supervise::Task;
-use waxwing_webhook::{Call, Health, Request};
+use waxwing_webhook::{Call, Health};
 
 use crate::DatabaseError;
-use crate::calls::{
-    Diagnosis, Outcome, Ticket, call_of, diagnose, outage, outcomes, probe, settings_of,
-};
+use crate::calls::{Outcome, Ticket, call_of, settings_of};
 use crate::connection::Argument;
 use crate::dispatcher::{NO_HANDLER, POLL_MAX, POLL_MIN, RETRY_PAUSE, Shared};
+use crate::events::deliver;
+use crate::runs::Run;
 use crate::schema::VERSION;
 use crate::totals::count_ended;
-use lanes::{Lanes, Place};
+use lanes::Lanes;
+use requests::Target;
+use results::Results;
+use topics::{Pace, drive, run_of};
 
 const CALLS_MAX: usize = 1_024;
 /// As in `waxwing._ready_queues`.
@@ -41,14 +48,14 @@ const LIST_BYTES_MAX: usize = 512 << 10;
 /// A third of the time for which the database holds an event.
 const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
 const SWEEP_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// The health of a queue's handler is dropped if it has had no failure for this time.
+/// The node forgets the health and the pace of a queue's handler after this time without news.
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
-/// This many requests fill a small web server. Pages notice that if a request is slow.
-const CROWD: usize = 3;
-const SLOW_REQUEST: Duration = Duration::from_secs(1);
+/// The first pause after this node's own work. Only a notification means that further commits may
+/// follow without one.
+const POLL_AFTER_WORK: Duration = Duration::from_millis(16);
 const ROUND: &str = "SELECT * FROM waxwing._run_round(me => $1, node_version => $2,
     results => ($3, $4::uuid[], $5, $6), sweeps => $7, offers => ($8, $9, $10, $11),
-    lists_after => ($12, $13), lanes => $14, rooms => $15)";
+    lists_after => ($12, $13), lanes => $14, rooms => $15, followers => $16)";
 const NO_STATE: &str = "no rule gives this topic a state and a handler; set state = true in its \
                         rule in waxwing.app.toml; without that file: waxwing namespace rule --state";
 
@@ -73,10 +80,15 @@ impl QueueName {
 #[derive(Debug, Default)]
 struct RoundRows {
     postponed: HashSet<String>,
+    refused: Vec<Row>,
     revoked: HashSet<String>,
+    replies: Vec<Row>,
+    has_effects: bool,
     sweeps_again: bool,
     /// The jobs or events of one queue follow each other.
     started: Vec<Row>,
+    /// By the ticket of their first event.
+    followers: HashMap<String, Vec<Row>>,
     listed: Vec<QueueName>,
 }
 
@@ -91,6 +103,10 @@ impl RoundRows {
                 "revoked" => {
                     round.revoked.insert(row.get("ticket"));
                 }
+                "refused" => round.refused.push(row),
+                "reply" => round.replies.push(row),
+                "effects" => round.has_effects = true,
+                "follower" => round.followers.entry(row.get("ticket")).or_default().push(row),
                 "sweep_again" => round.sweeps_again = true,
                 "job" | "event" => round.started.push(row),
                 "ready_queue" => round.listed.push(QueueName::of(&row)),
@@ -110,18 +126,7 @@ struct Offer {
     count: usize,
 }
 
-/// A request that has yet to be sent.
-#[derive(Debug)]
-struct Outgoing {
-    name: QueueName,
-    handler: Arc<Handler>,
-    tickets: Vec<Ticket>,
-    calls: Vec<Call>,
-    is_list: bool,
-    timeout: Duration,
-}
-
-/// A request that has ended.
+/// The results of a request.
 #[derive(Debug)]
 struct Ended {
     name: QueueName,
@@ -146,9 +151,8 @@ struct Rounds {
     /// A request is closed when none of its tickets is left here.
     running: HashMap<Ticket, Arc<oneshot::Sender<()>>>,
     lanes: Lanes,
-    results: Vec<(Ticket, Outcome)>,
-    /// Results whose effects wait for a lock. They are stored again with the next extension.
-    postponed: Vec<(Ticket, Outcome)>,
+    results: Results,
+    paces: HashMap<QueueName, Arc<Mutex<Pace>>>,
     outages: HashMap<QueueName, Outage>,
     listed: Vec<QueueName>,
     /// The next list begins after this queue.
@@ -166,8 +170,8 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         ended,
         running: HashMap::new(),
         lanes: Lanes::default(),
-        results: Vec::new(),
-        postponed: Vec::new(),
+        results: Results::default(),
+        paces: HashMap::new(),
         outages: HashMap::new(),
         listed: Vec::new(),
         cursor: QueueName::default(),
@@ -197,7 +201,11 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         pause = tokio::select! {
             Some(ended) = ends.recv() => {
                 rounds.note_end(ended);
-                POLL_MIN
+                POLL_AFTER_WORK
+            }
+            () = shared.events.stored.notified() => {
+                shared.wake();
+                POLL_AFTER_WORK
             }
             () = shared.new_jobs.notified() => {
                 shared.wake();
@@ -210,7 +218,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 
 impl Rounds {
     fn open(&self) -> usize {
-        self.running.len() + self.results.len() + self.postponed.len()
+        self.running.len() + self.results.waiting() + self.results.postponed()
     }
 
     fn note_end(&mut self, Ended { name, outage, results }: Ended) {
@@ -219,15 +227,24 @@ impl Rounds {
                 (self.outages.entry(name.clone()).or_default(), self.shared.deps.clock.now());
             outage.health.failed(now);
             outage.has_proxy |=
-                matches!(results[..], [(_, Outcome::Unclear(_) | Outcome::Down(_)), ..]);
+                matches!(results.last(), Some((_, Outcome::Unclear(_) | Outcome::Down(_))));
             (outage.reason, outage.last_failure) = (reason, now);
         } else {
             self.outages.remove(&name);
         }
         for (ticket, outcome) in results {
-            count_ended(Some(&name.queue), outcome.label(), 1);
-            self.running.remove(&ticket);
-            self.results.push((ticket, outcome));
+            let answers = if let Outcome::Run(answers) = &outcome { Some(answers) } else { None };
+            count_ended(
+                Some(&name.queue),
+                outcome.label(),
+                answers.map_or(1, |it| it.len() as u64),
+            );
+            if let Some(open) = self.running.remove(&ticket)
+                && let Some(job) = answers.and_then(|it| it.next)
+            {
+                self.running.insert(Ticket { job, ..ticket.clone() }, open);
+            }
+            self.results.add(ticket, outcome);
         }
     }
 
@@ -288,29 +305,24 @@ impl Rounds {
     async fn round(&mut self) -> Result<bool, DatabaseError> {
         let (now, dispatches) = (self.shared.deps.clock.now(), self.shared.dispatches());
         let slots = if dispatches {
-            CALLS_MAX.saturating_sub(self.running.len() + self.postponed.len())
+            CALLS_MAX.saturating_sub(self.running.len() + self.results.postponed())
         } else {
             0
         };
         let offers = self.offers(slots, now);
         let (sweeps, extends) = (now >= self.next_sweep, now >= self.next_extension);
         if extends {
-            self.results.append(&mut self.postponed);
+            self.results.retry_postponed();
         }
-        let RoundRows { postponed, revoked, sweeps_again, started, listed } =
-            self.call(&offers, slots, sweeps, extends).await?;
-        // Results can add messages, replies and jobs.
-        if self.results.iter().any(|(_, outcome)| !matches!(outcome, Outcome::Done(_))) {
-            self.shared.new_messages.notify_one();
-            self.shared.workers.new_jobs.notify_waiters();
-        }
-        let results = self.results.drain(..);
-        self.postponed.extend(results.filter(|(ticket, _)| postponed.contains(&ticket.text)));
+        let mut round = self.call(&offers, slots, sweeps, extends).await?;
+        self.settle(&mut round);
+        let RoundRows { revoked, sweeps_again, started, followers, listed, .. } = round;
         if extends {
             self.next_extension = now + EXTEND_INTERVAL;
             self.running.retain(|ticket, _| !revoked.contains(&ticket.text));
             self.lanes.forget_idle();
             self.outages.retain(|_, outage| now.since(outage.last_failure) < OUTAGE_TIME);
+            self.paces.retain(|_, pace| now.since(pace.lock().last_run) < OUTAGE_TIME);
         }
         if sweeps && !sweeps_again {
             // An old transaction makes sweeps slow.
@@ -325,10 +337,11 @@ impl Rounds {
         for rows in started.chunk_by(of_one_queue) {
             let name = QueueName::of(&rows[0]);
             if let Some(offer) = offers.iter().find(|offer| offer.name == name) {
-                self.start(offer, rows);
-                has_more |= rows.len() == offer.count || !self.results.is_empty();
+                self.start(offer, rows, &followers);
+                has_more |= rows.len() == offer.count;
             }
         }
+        has_more |= self.results.waiting() > 0;
         let is_complete = self.cursor == QueueName::default() && listed.len() < LISTED_MAX;
         let is_new = |name| !self.listed.contains(name) && offers.iter().all(|it| it.name != *name);
         has_more |= is_complete && listed.iter().any(is_new);
@@ -338,6 +351,27 @@ impl Rounds {
         Ok(has_more)
     }
 
+    /// Acts on what the round has done with the results.
+    fn settle(&mut self, round: &mut RoundRows) {
+        deliver(&self.shared, &round.replies);
+        if round.has_effects || self.results.may_have_effects() {
+            self.shared.new_messages.notify_one();
+            self.shared.workers.new_jobs.notify_waiters();
+        }
+        let refused: Vec<_> =
+            round.refused.iter().map(|it| (it.get("ticket"), it.get("id"))).collect();
+        for (at, last) in self.results.settle(&round.postponed, &refused) {
+            let row = &round.refused[at];
+            if let Some(pace) = self.paces.get(&QueueName::of(row)) {
+                pace.lock().suspect(row.get("grp"), last);
+            }
+        }
+        // An open follower has its ticket only when the earlier answers are stored.
+        for ticket in refused.iter().map(|(ticket, _)| ticket).chain(&round.postponed) {
+            round.revoked.remove(ticket);
+        }
+    }
+
     async fn call(
         &self,
         offers: &[Offer],
@@ -345,19 +379,16 @@ impl Rounds {
         sweeps: bool,
         extends: bool,
     ) -> Result<RoundRows, DatabaseError> {
-        let running = self.running.keys().filter(|_| extends);
-        let ended = self.results.iter().map(|(ticket, outcome)| (ticket, outcome.columns()));
-        let all = ended.chain(running.map(|ticket| (ticket, Outcome::Running.columns())));
-        let (all, columns): (Vec<&Ticket>, Vec<_>) = all.unzip();
-        let (ids, tickets): (Vec<i64>, Vec<&str>) =
-            all.iter().map(|it| (it.job, &*it.text)).unzip();
-        let (outcomes, details): (Vec<&str>, Vec<Option<&str>>) = columns.into_iter().unzip();
+        let (ids, tickets, outcomes, details) =
+            self.results.columns(self.running.keys().filter(|_| extends));
         let (namespaces, queues, counts): (Vec<&str>, Vec<&str>, Vec<i32>) = (offers.iter())
             .map(|Offer { name, count, .. }| (&*name.namespace, &*name.queue, *count as i32))
             .collect();
         let slots = slots as i32;
         let (lanes, rooms) = self.rooms(offers);
-        let arguments: [Argument<'_>; 15] = [
+        let followers = offers.iter().map(|offer| self.paces.get(&offer.name));
+        let followers = Vec::from_iter(followers.map(|it| Some(it?.lock().followers as i32)));
+        let arguments: [Argument<'_>; 16] = [
             (&self.shared.me, Type::TEXT),
             (&VERSION, Type::INT4),
             (&ids, Type::INT8_ARRAY),
@@ -373,19 +404,20 @@ impl Rounds {
             (&self.cursor.queue, Type::TEXT),
             (&lanes, Type::INT4_ARRAY),
             (&rooms, Type::INT4_ARRAY),
+            (&followers, Type::INT4_ARRAY),
         ];
         self.shared.database.rows(ROUND, &arguments).await.map(RoundRows::of)
     }
 
     /// Sends the calls for some jobs of one queue.
-    fn start(&mut self, offer: &Offer, rows: &[Row]) {
+    fn start(&mut self, offer: &Offer, rows: &[Row], followers: &HashMap<String, Vec<Row>>) {
         self.recent.retain(|name| *name != offer.name);
         self.recent.push_back(offer.name.clone());
         if self.recent.len() > RECENT_MAX {
             self.recent.pop_front();
         }
         if let Some(handler) = &offer.handler {
-            return self.send_all(&offer.name, handler, rows.iter());
+            return self.start_jobs(&offer.name, handler, rows);
         }
         let authenticator = self.shared.deps.broker.authenticator();
         let namespace = Namespace::parse(&offer.name.namespace).ok();
@@ -395,91 +427,103 @@ impl Rounds {
         for events in events.chunk_by(|one, next| one.0 == next.0) {
             let rows = events.iter().map(|(_, row)| *row);
             match &events[0].0 {
-                Some(handler) => self.send_all(&offer.name, handler, rows),
-                None => (self.results)
-                    .extend(rows.map(|row| (call_of(row, 0).0, Outcome::Error(NO_STATE.into())))),
+                Some(handler) => self.start_runs(&offer.name, handler, rows.collect(), followers),
+                None => rows.for_each(|row| {
+                    self.results.add(Ticket::of(row), Outcome::Error(NO_STATE.into()));
+                }),
             }
         }
     }
 
-    fn send_all<'a>(
+    fn start_jobs(&mut self, name: &QueueName, handler: &Arc<Handler>, rows: &[Row]) {
+        let (timeout, list_len) = settings_of(&rows[0]);
+        let (list_len, now_ms) =
+            (list_len.unwrap_or(handler.calls()), self.shared.deps.clock.unix_ms());
+        let jobs = rows.iter().map(|row| (Ticket::of(row), call_of(row, now_ms)));
+        // A suspect fills a list.
+        let bytes = |(ticket, call): &(Ticket, Call)| {
+            if ticket.runs_alone { LIST_BYTES_MAX + 1 } else { call.body.len() }
+        };
+        for jobs in lists(jobs, list_len, bytes) {
+            let (tickets, calls): (Vec<_>, Vec<_>) = jobs.into_iter().unzip();
+            let target = self.target(name, handler, &tickets, list_len, timeout);
+            let place = self.lanes.enter(handler.url(), tickets.len(), tickets[0].runs_alone);
+            let (shared, ended) = (self.shared.clone(), self.ended.clone());
+            self.spawn(tickets.clone(), async move {
+                // Without a receiver, the tickets end and the jobs run again.
+                _ = ended.send(target.send_jobs(&shared, place, (tickets, calls)).await).await;
+            });
+        }
+    }
+
+    fn start_runs(
         &mut self,
         name: &QueueName,
         handler: &Arc<Handler>,
-        rows: impl Iterator<Item = &'a Row>,
+        rows: Vec<&Row>,
+        followers: &HashMap<String, Vec<Row>>,
     ) {
-        let mut rows = rows.peekable();
-        let Some((timeout, list_len)) = rows.peek().map(|row| settings_of(row)) else { return };
-        let timeout = if name.is_state() { handler.timeout() } else { timeout };
-        let list_len = list_len.unwrap_or(handler.calls());
-        let now_ms = self.shared.deps.clock.unix_ms();
-        let mut jobs = rows.map(|row| call_of(row, now_ms)).peekable();
-        while let Some((ticket, call)) = jobs.next() {
-            let (mut bytes, mut tickets, mut calls) = (call.body.len(), vec![ticket], vec![call]);
-            while let Some((ticket, call)) = jobs.next_if(|(next, call): &(Ticket, Call)| {
-                !tickets[0].runs_alone
-                    && !next.runs_alone
-                    && calls.len() < list_len
-                    && bytes + call.body.len() <= LIST_BYTES_MAX
-            }) {
-                bytes += call.body.len();
-                tickets.push(ticket);
-                calls.push(call);
-            }
-            let (name, handler) = (name.clone(), handler.clone());
-            self.send(Outgoing { name, handler, tickets, calls, is_list: list_len > 1, timeout });
+        let list_len = settings_of(rows[0]).1.unwrap_or(handler.calls());
+        let pace = self.paces.entry(name.clone()).or_default().clone();
+        pace.lock().last_run = self.shared.deps.clock.now();
+        let runs = rows.into_iter().map(|row| {
+            run_of(row, followers.get(row.get::<_, &str>("ticket")).map_or(&[], Vec::as_slice))
+        });
+        for runs in lists(runs, list_len, Run::bytes) {
+            let tickets: Vec<_> = runs.iter().map(|run| run.ticket.clone()).collect();
+            let target = self.target(name, handler, &tickets, list_len, handler.timeout());
+            let (shared, ended, pace) = (self.shared.clone(), self.ended.clone(), pace.clone());
+            self.spawn(tickets, async move { drive(&shared, target, &pace, runs, &ended).await });
         }
     }
 
-    fn send(&mut self, request: Outgoing) {
-        let Outgoing { name, handler, tickets, .. } = &request;
-        let (open, closed) = oneshot::channel();
-        let open = Arc::new(open);
-        self.running.extend(tickets.iter().map(|ticket| (ticket.clone(), open.clone())));
-        let place = (!name.is_state())
-            .then(|| self.lanes.enter(handler.url(), tickets.len(), tickets[0].runs_alone));
+    fn target(
+        &self,
+        name: &QueueName,
+        handler: &Arc<Handler>,
+        tickets: &[Ticket],
+        list_len: usize,
+        timeout: Duration,
+    ) -> Target {
         let needs_probe = tickets.iter().any(|ticket| ticket.needs_probe)
             || self.outages.get(name).is_some_and(|outage| outage.has_proxy);
-        let (shared, ended) = (self.shared.clone(), self.ended.clone());
-        self.shared.deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
+        let (name, handler) = (name.clone(), handler.clone());
+        Target { name, handler, is_list: list_len > 1, timeout, needs_probe }
+    }
+
+    /// Runs the requests for these tickets, until none of them is `running`.
+    fn spawn(&mut self, tickets: Vec<Ticket>, requests: impl Future<Output = ()> + Send + 'static) {
+        let (open, closed) = oneshot::channel();
+        let open = Arc::new(open);
+        self.running.extend(tickets.into_iter().map(|ticket| (ticket, open.clone())));
+        let supervisor = &self.shared.deps.supervisor;
+        let shutdown = supervisor.shutdown().clone();
+        supervisor.spawn_unlisted(Task::HandlerCalls, async move {
             tokio::select! {
-                // Without a receiver, the tickets end and the jobs run again.
-                end = request.send(&shared, place, needs_probe) => drop(ended.send(end).await),
+                () = requests => {}
                 _ = closed => {}
-                () = shared.deps.supervisor.shutdown().cancelled() => {}
+                () = shutdown.cancelled() => {}
             }
         });
     }
 }
 
-impl Outgoing {
-    async fn send(self, shared: &Shared, place: Option<Place>, needs_probe: bool) -> Ended {
-        let Self { name, handler, tickets, calls, is_list, timeout } = self;
-        let (transport, clock) = (&shared.deps.transport, shared.deps.clock);
-        let request =
-            |calls: &[Call]| Request::of(handler.clone(), calls, clock.unix_ms(), is_list);
-        let probe = || transport.send(request(&[probe(&name.namespace, clock.unix_ms())]));
-        let _turn = if let Some(place) = &place { Some(place.turn().await) } else { None };
-        let was_up =
-            if needs_probe { Some(!probe().await.is_err_and(|it| it.is_down())) } else { None };
-        let (began, sent) = (clock.now(), transport.send(Request { timeout, ..request(&calls) }));
-        drop(calls);
-        let answer = sent.await;
-        let time = clock.now().since(began);
-        let diagnosis = match &answer {
-            Ok(_) => Diagnosis::Working,
-            Err(error) => diagnose(error, was_up, probe).await,
-        };
-        if time >= SLOW_REQUEST
-            && diagnosis == Diagnosis::Working
-            && place.as_ref().is_some_and(|place| place.requests() >= CROWD)
-            && shared.deps.broker.authenticator().pushed_jobs(&name.namespace, &handler)
-                == (true, None)
-        {
-            shared.note_crowding(&name);
+/// Divides calls into lists of up to `len_max`, within the limit of their size.
+fn lists<T>(
+    calls: impl Iterator<Item = T>,
+    len_max: usize,
+    bytes_of: impl Fn(&T) -> usize,
+) -> Vec<Vec<T>> {
+    let (mut lists, mut bytes) = (Vec::<Vec<T>>::new(), 0);
+    for call in calls {
+        bytes += bytes_of(&call);
+        match lists.last_mut() {
+            Some(list) if list.len() < len_max && bytes <= LIST_BYTES_MAX => list.push(call),
+            _ => {
+                bytes = bytes_of(&call);
+                lists.push(vec![call]);
+            }
         }
-        let outcomes = outcomes(&answer, &tickets, is_list, diagnosis, time);
-        let outage = answer.as_ref().err().and_then(|error| outage(error, diagnosis));
-        Ended { name, outage, results: tickets.into_iter().zip(outcomes).collect() }
     }
+    lists
 }

@@ -5,6 +5,7 @@
 //!   installs them. `binding` checks that the database belongs to this cluster.
 //! - `dispatcher` holds the role and starts the other tasks: `jobs` with its `calls`, `outbox` with
 //!   its `changes`, and `cron` with its `schedule`.
+//! - `runs` has the rules for the events of a topic that share a commit.
 //! - `pool` shares the connections. `idle` listens, and stops the polls while there is no work.
 //! - `events` runs on each node. It stores the events of topics with state, and waits for replies.
 //! - `instances` runs on each node, too. It finds unlinked nodes, and shares `removals` with them.
@@ -34,6 +35,7 @@ mod outbox;
 mod pool;
 mod progress;
 mod removals;
+mod runs;
 mod schedule;
 mod schema;
 mod store;
@@ -47,6 +49,7 @@ pub use connection::Database;
 pub use dispatcher::{Dispatcher, DispatcherDeps, DispatcherReport, UnservedQueue};
 pub use error::DatabaseError;
 pub use events::SentEvent;
+pub use outbox::DroppedMessages;
 pub use schedule::Schedule;
 pub use schema::migration_sql;
 pub use totals::QueueTotals;

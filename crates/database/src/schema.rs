@@ -27,6 +27,7 @@ const FILES: &[&str] = &[
     include_str!("../sql/instances.sql"),
     include_str!("../sql/history.sql"),
     include_str!("../sql/state.sql"),
+    include_str!("../sql/runs.sql"),
     include_str!("../sql/batches.sql"),
     include_str!("../sql/progress.sql"),
     include_str!("../sql/changes/triggers.sql"),

@@ -1,0 +1,136 @@
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use super::{Event, Finding, Run};
+use crate::calls::{Outcome, Ticket};
+
+/// The events 1 to 4, on the state 0 with the version 5.
+fn run() -> Run {
+    let ticket = Ticket { job: 1, text: "t".into(), runs_alone: false, needs_probe: false };
+    let events = (1..=4).map(|job| Event {
+        job,
+        attempt: 1,
+        payload: r#"{"type":"event","event":"add"}"#.into(),
+        has_reserved_name: false,
+    });
+    Run::new(ticket, "cart:7".into(), 1_000, ("0".into(), 5), events.collect())
+}
+
+/// `None` is a failed request.
+fn receive(run: &mut Run, answer: Option<Value>, results: &mut Vec<(Ticket, Outcome)>) -> Finding {
+    let is_list = answer.as_ref().is_none_or(|it| it.is_array() || it.is_null());
+    let body = answer.map(|it| match it {
+        Value::Array(_) => json!({"answers": it}),
+        Value::Null => json!({}),
+        single => single,
+    });
+    let body = body.map(|it| RawValue::from_string(it.to_string()).unwrap());
+    run.receive(body.as_deref().ok_or_else(|| Outcome::Error("500".into())), is_list, results)
+}
+
+/// Writes each answer as `ID:BEFORE>AFTER`, with `=STATE` and `+NEXT`, and `|` between commits.
+fn shown(results: &[(Ticket, Outcome)]) -> String {
+    let row = |(job, _, detail): (i64, &str, String)| {
+        let detail: Value = serde_json::from_str(&detail).unwrap();
+        let state = detail["answer"].get("state").map(|it| format!("={:.5}", it.to_string()));
+        let next = detail.get("next").map(|it| format!("+{it}"));
+        let (state, next) = (state.unwrap_or_default(), next.unwrap_or_default());
+        format!("{job}:{}>{}{state}{next}", detail["version"], detail["after"])
+    };
+    let results = results.iter().map(|(ticket, outcome)| match outcome {
+        Outcome::Run(answers) => {
+            assert_eq!(answers.rows().next().unwrap().0, ticket.job);
+            answers.rows().map(row).collect::<Vec<_>>().join(" ")
+        }
+        other => format!("{}:{}", ticket.job, other.label()),
+    });
+    results.collect::<Vec<_>>().join(" | ")
+}
+
+#[test]
+fn answers_become_the_results_of_their_case() {
+    use Finding::{ListFailed, Nothing, TakesLists, TakesNoLists};
+    let (state, changed) = (|value: i32| json!({"state": value}), || json!({"changed": true}));
+    let failed = || json!({"status": "failed", "error": "boom"});
+    let invalid = || json!({"state": 9, "effects": 1});
+    let oversize = || json!({"state": "x".repeat(300_000)});
+    let some = |answers: &[Value]| answers.iter().cloned().map(Some).collect::<Vec<_>>();
+    let list = |answers: &[Value]| vec![Some(Value::from(answers))];
+    for (answers, expected, last_finding) in [
+        (some(&[state(1), state(2), json!({})]), "1:5>6 2:6>7=2 3:7>7", TakesNoLists),
+        (some(&[json!({"state": null}), state(2)]), "1:5>0 2:0>1=2", TakesNoLists),
+        (some(&[state(1), json!({"state": null})]), "1:5>6 2:6>0=null", TakesNoLists),
+        (some(&[json!({"status": "error", "state": 1})]), "1:5>6=1", TakesNoLists),
+        (some(&[json!({"runs": true})]), "1:5>5", TakesLists),
+        // Only a list can omit a state.
+        (some(&[changed()]), "1:5>5", TakesNoLists),
+        (some(&[failed()]), "1:error", Nothing),
+        (some(&[state(1), failed()]), "1:5>6=1+2 | 2:error", Nothing),
+        (some(&[state(1), invalid()]), "1:5>6=1+2 | 2:error", Nothing),
+        (list(&[changed(), json!({}), state(3)]), "1:5>6 2:6>6 3:6>7=3", TakesLists),
+        (list(&[changed(), state(2), failed()]), "1:5>6 2:6>7=2+3 | 3:error", TakesLists),
+        (list(&[state(1), oversize(), state(3)]), r#"1:5>6 2:6>7="xxxx"#, TakesLists),
+        // The state before the invalid answer is unknown, so its events run again.
+        (list(&[state(1), changed(), invalid()]), "1:5>6=1", ListFailed(4)),
+        (list(&[changed()]), "", ListFailed(4)),
+        // A handler that doesn't know lists, or fails, uses no attempt.
+        (vec![Some(Value::Null)], "", TakesNoLists),
+        (list(&[]), "", TakesNoLists),
+        (list(&[state(1), state(2), state(3), state(4), state(5)]), "", TakesNoLists),
+        (vec![None], "", ListFailed(4)),
+        (vec![Some(state(1)), None, Some(state(2))], "1:5>6 2:6>7=2", TakesNoLists),
+    ] {
+        let (mut run, mut results) = (run(), Vec::new());
+        let findings = answers.into_iter().map(|it| receive(&mut run, it, &mut results));
+        let findings: Vec<_> = findings.collect();
+        results.extend(run.end());
+        assert_eq!((&*shown(&results), findings.last()), (expected, Some(&last_finding)));
+    }
+}
+
+#[test]
+fn follower_receives_the_previous_state_and_version() {
+    let mut run = run();
+    receive(&mut run, Some(json!({"state": [1]})), &mut Vec::new());
+    let call = |is_list| serde_json::from_str::<Value>(&run.call("acme", 3, is_list).body).unwrap();
+    let expected = json!({
+        "id": "event_2", "namespace": "acme", "topic": "cart:7", "attempt": 1, "time": 1_003,
+        "state": [1], "version": 6, "type": "event", "event": "add",
+    });
+    assert_eq!(call(false), expected);
+    let event = |id| json!({"id": id, "attempt": 1, "type": "event", "event": "add"});
+    let events = ["event_2", "event_3", "event_4"].map(event);
+    let list = call(true);
+    assert_eq!(list["type"], "probe");
+    assert_eq!(
+        list["run"],
+        json!({"topic": "cart:7", "state": [1], "version": 6, "events": events})
+    );
+}
+
+#[test]
+fn open_follower_takes_the_ticket_over() {
+    let (mut run, mut results) = (run(), Vec::new());
+    assert_eq!(run.hand_over(), None);
+    receive(&mut run, Some(json!({"state": 1})), &mut results);
+    results.extend(run.hand_over());
+    receive(&mut run, Some(json!({"state": 2})), &mut results);
+    results.extend(run.end());
+    assert_eq!(shown(&results), "1:5>6=1+2 | 2:6>7=2");
+}
+
+#[test]
+fn refused_answers_are_divided_at_known_states() {
+    let (state, changed) = (json!({"state": 1}), json!({"changed": true}));
+    for (answers, expected, repeats_until) in [
+        (json!([state, {}, state]), "1:5>6=1+2 | 2:6>6+3 | 3:6>7=1", None),
+        (json!([changed, {}, state, {}]), "1:5>6 2:6>6 3:6>7=1+4 | 4:7>7", None),
+        (json!([changed, changed, state]), "1:again", Some(3)),
+    ] {
+        let mut run = run();
+        receive(&mut run, Some(answers), &mut Vec::new());
+        let Some((ticket, Outcome::Run(answers))) = run.end() else { panic!("no answers") };
+        let (results, until) = answers.divide(&ticket);
+        assert_eq!((&*shown(&results), until), (expected, repeats_until));
+    }
+}
