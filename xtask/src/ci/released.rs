@@ -112,6 +112,13 @@ pub(super) fn database_upgrade() -> Result<()> {
     })
 }
 
+pub(super) fn state() -> Result<()> {
+    with_latest(|release| {
+        let mut check = python_script("scripts/checks/state_faults.py");
+        check.arg(node()).env("RELEASED_BIN", release.program()).run()
+    })
+}
+
 pub(super) fn rollback() -> Result<()> {
     with_latest(|release| {
         python_script("scripts/checks/deploy_rollback.py").args([node(), release.program()]).run()

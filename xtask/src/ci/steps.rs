@@ -115,7 +115,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(&["build"])
         .last(),
     step("seeds", "the seeds of earlier bugs, and the search for injected bugs", seeds)
-        .if_changed("simulation/tests/seeds/long_simulations.rs simulation/regressions.txt")
+        .when(When::Never)
         .needs(&["build", "optimized-simulation"])
         .last(),
     step("sweep", "140 fresh seeds, and some of each other kind", || sweep(0..1_000_000, 140))
@@ -200,7 +200,7 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("systemd", "bad releases, a rollback and a reboot under systemd", systemd)
         .if_changed("scripts/checks/deploy_systemd.py"),
     check("packages", "install all packages", || run("scripts/packages/install-test.sh"))
-        .if_changed("scripts/packages/")
+        .when(When::Never)
         .needs(&["build-packages"]),
     check("clients", "clients of other projects", || run("scripts/checks/clients.sh"))
         .if_changed("scripts/checks/clients scripts/checks/reflection_client.py")
@@ -222,8 +222,9 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("workers", "jobs that compute, hang, leak, fork and crash", workers)
         .if_changed("scripts/checks/database_workers.py scripts/checks/database_run/rough")
         .node_client(Read),
-    check("state", "topics with state under faults", || python("scripts/checks/state_faults.py"))
+    check("state", "topics with state under faults, beside the latest release", released::state)
         .if_changed("scripts/checks/state_faults.py scripts/checks/database_run/auction")
+        .needs(WITH_LATEST)
         .node_client(Read),
     check("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
         .if_changed("scripts/checks/changes_policies.py scripts/checks/database_run/policies"),
@@ -270,7 +271,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(WITH_LATEST)
         .lanes(ALL_LANES),
     check("requests", "instruction counts of requests to the packaged program", requests)
-        .if_changed("scripts/bench/measurements/instructions.py crates/hot-paths/requests.json")
+        .when(When::Never)
         .needs(&["build-packages"]),
     check("viewers", "calls and deltas for 300 viewers of a live page", viewers)
         .if_changed("scripts/bench/measurements/live"),

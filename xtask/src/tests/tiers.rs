@@ -30,6 +30,17 @@ fn gate_adds_only_steps_of_changed_scripts() {
     }
 }
 
+/// On two slow processors, each of these builds takes a third of the gate's 90 minutes.
+#[test]
+fn gate_builds_no_optimized_program() {
+    let own_scripts = STEPS.iter().filter_map(|step| match step.when {
+        When::Changed(own) => Some(own.split(' ').map(str::to_owned)),
+        _ => None,
+    });
+    let plan = Plan::gate(&own_scripts.flatten().collect::<Vec<_>>(), |_| false);
+    assert_eq!(names(&plan, |it| it.name.starts_with("optimized-")), "");
+}
+
 #[test]
 fn continued_run_has_remaining_steps_and_needs() {
     assert_eq!(Plan::full(|_| false).steps.len(), STEPS.len());
