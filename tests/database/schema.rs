@@ -209,6 +209,27 @@ async fn node_finishes_work_from_before_the_migration() {
 }
 
 #[tokio::test]
+async fn migration_passes_transactions_with_any_order() {
+    let (enqueue, publish) =
+        ("SELECT waxwing.enqueue('q', 'k')", "SELECT waxwing.publish('t', 'e')");
+    for (first, second) in [(enqueue, publish), (publish, enqueue)] {
+        let postgres = Postgres::start_empty().await;
+        let (sql, application) = (postgres.connect().await, postgres.connect().await);
+        sql.run(include_str!("../../testdata/schemas/5.sql")).await;
+        application.run(&format!("BEGIN; {first}")).await;
+        let continues = async {
+            let waits = "SELECT FROM pg_locks WHERE NOT granted";
+            application
+                .run(&format!("DO $$ BEGIN WHILE NOT EXISTS ({waits}) LOOP END LOOP; END $$"))
+                .await;
+            application.run(&format!("{second}; COMMIT")).await;
+        };
+        let migration = migration_sql();
+        tokio::join!(sql.run(&migration), continues);
+    }
+}
+
+#[tokio::test]
 async fn migration_refuses_other_encodings() {
     let postgres = Postgres::start_empty().await;
     postgres.connect().await.run("CREATE DATABASE old ENCODING LATIN1 TEMPLATE template0").await;

@@ -58,10 +58,12 @@ RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
 $$;
 
 CREATE OR REPLACE FUNCTION waxwing._unlinked(me text)
-RETURNS SETOF waxwing.nodes LANGUAGE sql STABLE AS $$
-  SELECT other.* FROM waxwing.nodes own, waxwing.nodes other
-  WHERE own.id = me AND waxwing._are_unlinked(own.tags, other.tags)
-$$;
+RETURNS SETOF waxwing.nodes LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  my_tags text[] := (SELECT tags FROM waxwing.nodes WHERE id = me);
+BEGIN
+  RETURN QUERY SELECT * FROM waxwing.nodes WHERE waxwing._are_unlinked(my_tags, tags);
+END $$;
 
 -- For nodes of version 4: whether a node's id ends with its start, as all do since that version.
 CREATE OR REPLACE FUNCTION waxwing._has_relay(node text)

@@ -118,15 +118,13 @@ CREATE OR REPLACE FUNCTION waxwing._ticket_prefix(take text) RETURNS text LANGUA
 $$;
 
 -- Starts up to `wanted` jobs of a locked queue. The groups after `last_group` go first, and share
--- the free slots equally. A timer keeps its key, so that an answer can still cancel it.
+-- the free slots equally.
 CREATE OR REPLACE FUNCTION waxwing._take(
   q waxwing.queues, wanted integer, held interval, take text, worker text, kinds text[]
 ) RETURNS SETOF waxwing.jobs LANGUAGE plpgsql AS $$
 DECLARE
   prefix text := waxwing._ticket_prefix(take);
-  is_state boolean := waxwing._is_state(q.name);
-  start json := CASE WHEN NOT is_state
-    THEN json_build_object('worker', worker, 'at', waxwing._time(clock_timestamp())) END;
+  start json := json_build_object('worker', worker, 'at', waxwing._time(clock_timestamp()));
   served text COLLATE "C" := q.last_group;
   skipped text[] := '{}';
   total integer := 0;
@@ -141,10 +139,8 @@ BEGIN
     q := waxwing._refill(q);
     wanted := least(wanted, floor(q.tokens));
   END IF;
-  IF NOT is_state THEN
-    SELECT * INTO mark FROM waxwing.bookmarks WHERE namespace = q.namespace AND queue = q.name
-    ORDER BY number LIMIT 1;
-  END IF;
+  SELECT * INTO mark FROM waxwing.bookmarks WHERE namespace = q.namespace AND queue = q.name
+  ORDER BY number LIMIT 1;
   WHILE NOT q.paused AND total < wanted LOOP
     ids := NULL;
     IF total = 0 AND waxwing._is_current(mark) THEN
@@ -163,31 +159,25 @@ BEGIN
       SELECT jsonb_object_agg(grp, jobs), array(SELECT id FROM r),
         least(wanted - total, q.concurrency - coalesce(sum(jobs), 0))
       INTO running, mark.running, free FROM (SELECT grp, count(*) AS jobs FROM r GROUP BY grp) g;
-      IF is_state THEN
-        SELECT t.served, waxwing._lock_events(q, t.groups) INTO served, ids
-        FROM waxwing._choose_topics(q, free, running, served) t;
-        EXIT WHEN ids = '{}';
-      ELSE
-        chosen := waxwing._choose_groups(q, free, running, skipped, kinds, served);
-        served := chosen.served;
-        EXIT WHEN chosen.groups = '{}';
-        ids := waxwing._lock_jobs(
-          q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups), kinds);
-        -- With a bookmark, such searches take a fiftieth of the time.
-        mark.until := CASE WHEN cardinality(chosen.groups) = 1
-          AND cardinality(ids) = least(free, chosen.rooms[1]) AND cardinality(ids) >= 4
-          THEN mark.since + least((clock_timestamp() - mark.since) * 50, '10 s') END;
-      END IF;
+      chosen := waxwing._choose_groups(q, free, running, skipped, kinds, served);
+      served := chosen.served;
+      EXIT WHEN chosen.groups = '{}';
+      ids := waxwing._lock_jobs(
+        q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups), kinds);
+      -- With a bookmark, such searches take a fiftieth of the time.
+      mark.until := CASE WHEN cardinality(chosen.groups) = 1
+        AND cardinality(ids) = least(free, chosen.rooms[1]) AND cardinality(ids) >= 4
+        THEN mark.since + least((clock_timestamp() - mark.since) * 50, '10 s') END;
     END IF;
     RETURN QUERY WITH started AS (
       UPDATE waxwing.jobs j
       SET status = 'running', attempt = j.attempt + 1, due = clock_timestamp() + held,
-        key = CASE WHEN is_state THEN j.key END, ready_since = j.due, reply = start,
+        key = NULL, ready_since = j.due, reply = start,
         ticket = coalesce((prefix || lpad(to_hex(j.id & 4294967295), 8, '0'))::uuid, gen_random_uuid())
       WHERE j.id = ANY (ids) RETURNING j.*
     ) SELECT * FROM started ORDER BY priority, turn;
     total := total + cardinality(ids);
-    EXIT WHEN cardinality(ids) = free OR is_state OR mark.until IS NOT NULL;
+    EXIT WHEN cardinality(ids) = free OR mark.until IS NOT NULL;
     -- Open transactions have locked all jobs of these groups.
     IF ids = '{}' THEN
       skipped := skipped || chosen.groups;

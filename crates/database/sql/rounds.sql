@@ -216,7 +216,11 @@ BEGIN
     q := waxwing._lock_queue(offers.namespaces[i], offers.queues[i]);
     CONTINUE WHEN q.pull;
     wanted := least(slots, offers.counts[i], rooms[lanes[i]]);
-    taken := array(SELECT j FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j);
+    IF waxwing._is_state(q.name) THEN
+      taken := waxwing._take_events(q, wanted);
+    ELSE
+      taken := array(SELECT j FROM waxwing._take(q, wanted, waxwing._ticket_time(q.name)) j);
+    END IF;
     started := cardinality(taken);
     CONTINUE WHEN started = 0;
     -- These statements follow the take, so they see the latest state, and the trace of each job.

@@ -68,15 +68,16 @@ CREATE OR REPLACE FUNCTION waxwing._end_events(results waxwing.results)
 RETURNS waxwing.event_answer[] LANGUAGE plpgsql AS $$
 DECLARE
   answers waxwing.event_answer[];
+  without_once bigint[];
   largest integer;
 BEGIN
   WITH given AS MATERIALIZED (
-    SELECT r.place, r.id, r.ticket, r.outcome = 'follower' AS follows, d.next, d.version AS before,
+    SELECT r.id, r.ticket, r.outcome = 'follower' AS follows, d.next, d.version AS before,
       v.after, v.state, CASE WHEN a.effects::text <> '[]' THEN a.effects END AS effects,
       format('{"status":"%s","response":%s,"version":%s',
         coalesce(a.status, 'ok'), coalesce(a.response, '{}'), v.after) AS summary
     FROM unnest(results.ids, results.tickets, results.outcomes, results.details)
-        WITH ORDINALITY r (id, ticket, outcome, detail, place),
+        r (id, ticket, outcome, detail),
       json_to_record(waxwing._readable(r.detail::json))
         d (version bigint, answer json, after bigint, next bigint),
       json_to_record(d.answer) a (status text, response json, effects json),
@@ -85,28 +86,27 @@ BEGIN
           ELSE d.version + (state IS NOT NULL)::integer END) AS after
         FROM json_object_field(d.answer, 'state') state) v
     WHERE r.outcome IN ('event', 'follower')
-  ), deleted AS (
-    DELETE FROM waxwing.jobs j USING given g WHERE j.id = g.id AND j.once IS NULL
-      AND CASE WHEN g.follows THEN j.status = 'ready' ELSE j.ticket = g.ticket END
-    RETURNING g.place, ROW(j, g.ticket, g.follows, g.next, g.before, g.after, g.state, g.summary,
-      g.effects)::waxwing.event_answer AS answer
-  ), kept AS (
-    UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h',
-      attempt = j.attempt + g.follows::integer, reply_to = NULL, reply = (g.summary || '}')::json
-    FROM given g, waxwing.jobs earlier
-    WHERE g.place NOT IN (SELECT place FROM deleted) AND j.id = g.id AND earlier.id = g.id
-      AND CASE WHEN g.follows THEN j.status = 'ready' ELSE j.ticket = g.ticket END
-    RETURNING g.place, ROW(earlier, g.ticket, g.follows, g.next, g.before, g.after, g.state,
-      g.summary, g.effects)::waxwing.event_answer AS answer
   )
-  SELECT CASE WHEN count(*) = (SELECT count(*) FROM given) THEN array_agg(answer ORDER BY place) END,
-    max(octet_length((answer).state::text))
-  INTO answers, largest FROM (TABLE deleted UNION ALL TABLE kept) ended;
+  SELECT CASE WHEN count(l.id) = count(*) THEN array_agg(ROW(l.j, g.ticket, g.follows, g.next,
+      g.before, g.after, g.state, g.summary, g.effects)::waxwing.event_answer) END,
+    array_agg(l.id) FILTER (WHERE (l.j).once IS NULL), max(octet_length(g.state::text))
+  INTO answers, without_once, largest
+  FROM given g LEFT JOIN LATERAL (
+    SELECT id, j FROM waxwing.jobs j
+    WHERE id = g.id AND CASE WHEN g.follows THEN status = 'ready' ELSE ticket = g.ticket END
+    FOR UPDATE) l ON true;
   IF answers IS NULL THEN
     RAISE EXCEPTION USING ERRCODE = 'WXOLD', MESSAGE = 'an event of the run has ended meanwhile';
   ELSIF largest > 262144 THEN
     PERFORM waxwing._refuse(413, format('the state has %s bytes, and the limit is 256 KiB', largest),
       'store the data in a table, or divide it among several topics');
+  END IF;
+  DELETE FROM waxwing.jobs WHERE id = ANY (without_once);
+  IF cardinality(without_once) IS DISTINCT FROM cardinality(answers) THEN
+    UPDATE waxwing.jobs j SET status = 'done', ticket = NULL, error = NULL, due = now() + '24 h',
+      attempt = attempt + a.follows::integer, reply_to = NULL, reply = (a.summary || '}')::json
+    FROM (SELECT (job).id, follows, summary FROM unnest(answers) WHERE (job).once IS NOT NULL) a
+    WHERE j.id = a.id;
   END IF;
   RETURN answers;
 END $$;

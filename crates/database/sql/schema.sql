@@ -28,12 +28,31 @@ SET LOCAL search_path = pg_catalog, pg_temp;
 
 CREATE SCHEMA IF NOT EXISTS waxwing;
 
--- Rounds lock this table before they write to others.
+-- Transactions use these tables in any order, so no order of locks is safe. A try waits long only
+-- for its first lock, and the next try begins with the table that was busy.
 DO $$
+DECLARE
+  tables text[] := array(SELECT name
+    FROM unnest('{waxwing.jobs,waxwing.meta,waxwing.outbox}'::text[]) name
+    WHERE to_regclass(name) IS NOT NULL
+      AND (name <> 'waxwing.outbox' OR to_regclass('waxwing.outbox_replies') IS NULL));
+  name text;
 BEGIN
-  IF to_regclass('waxwing.jobs') IS NOT NULL THEN
-    LOCK waxwing.jobs;
-  END IF;
+  FOR try IN 1..40 LOOP
+    BEGIN
+      FOREACH name IN ARRAY tables LOOP
+        EXECUTE 'LOCK ' || name;
+        SET LOCAL lock_timeout = '30ms';
+      END LOOP;
+      SET LOCAL lock_timeout = '800ms';
+      EXIT;
+    EXCEPTION WHEN lock_not_available THEN
+      IF name = tables[1] OR try = 40 THEN
+        RAISE;
+      END IF;
+      tables := name || array_remove(tables, name);
+    END;
+  END LOOP;
 END $$;
 
 -- One row. `lowest` is the oldest version whose nodes can use this schema.
@@ -213,9 +232,15 @@ CREATE TABLE IF NOT EXISTS waxwing.outbox (
 ) WITH (
   autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 20000, vacuum_truncate = false
 );
-CREATE INDEX IF NOT EXISTS outbox_tenants ON waxwing.outbox (namespace COLLATE "C", id);
-CREATE INDEX IF NOT EXISTS outbox_replies ON waxwing.outbox (id)
-  WHERE namespace = '_waxwing' AND event = 'reply';
+-- `IF NOT EXISTS` would lock the table.
+DO $$
+BEGIN
+  IF to_regclass('waxwing.outbox_replies') IS NULL THEN
+    CREATE INDEX outbox_tenants ON waxwing.outbox (namespace COLLATE "C", id);
+    CREATE INDEX outbox_replies ON waxwing.outbox (id)
+      WHERE namespace = '_waxwing' AND event = 'reply';
+  END IF;
+END $$;
 
 -- `status` is that of HTTP.
 CREATE OR REPLACE FUNCTION waxwing._refuse(status integer, what text, next_step text)
@@ -336,11 +361,14 @@ END $$;
 -- A NOTIFY in each transaction would serialize all commits, so only one at a time sends it. The
 -- dispatcher polls for the others. All of them send it while a node is idle.
 CREATE OR REPLACE FUNCTION waxwing._wake(channel text) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  -- An assignment is faster than PERFORM.
+  sent text;
 BEGIN
   IF current_setting('waxwing.notify', true) IS DISTINCT FROM 'off'
     AND (pg_try_advisory_xact_lock(7400, hashtext(channel)) OR NOT waxwing._is_polled())
   THEN
-    PERFORM pg_notify('waxwing', channel);
+    sent := pg_notify('waxwing', channel);
   END IF;
 END $$;
 

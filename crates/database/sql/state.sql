@@ -29,8 +29,10 @@ RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
   SELECT job.expires IS NOT NULL
 $$;
 
+-- A pattern with a group or a limit would take ten times as long.
 CREATE OR REPLACE FUNCTION waxwing._queue_of(topic text) RETURNS text LANGUAGE sql IMMUTABLE AS $$
-  SELECT '_state:' || coalesce(substring(topic FROM '^([A-Za-z0-9._-]{1,57}):'), '')
+  SELECT '_state:' || CASE WHEN topic COLLATE "C" ~ '^[A-Za-z0-9._-]+:' AND strpos(topic, ':') <= 58
+    THEN split_part(topic, ':', 1) ELSE '' END
 $$;
 
 -- The members of a call. `others` are further ones, each with a comma before it.
@@ -225,56 +227,65 @@ BEGIN
   END LOOP;
 END $$;
 
-DROP FUNCTION IF EXISTS waxwing._is_blocked;
+DROP FUNCTION IF EXISTS waxwing._is_blocked, waxwing._lock_events;
 
--- Like `_choose_groups`, for topics. A topic has room unless an event of it is running or held.
-CREATE OR REPLACE FUNCTION waxwing._choose_topics(
-  q waxwing.queues, free integer, running jsonb, INOUT served text, OUT groups text[]
-) LANGUAGE plpgsql AS $$
+-- Like `_take`, for events. It goes around the topics from `last_group`, and starts the first event
+-- of those without a running or held one. A topic starts none if another transaction has locked its
+-- first event. A timer keeps its key, so that an answer can still cancel it.
+CREATE OR REPLACE FUNCTION waxwing._take_events(q waxwing.queues, wanted integer)
+RETURNS waxwing.jobs[] LANGUAGE plpgsql AS $$
 DECLARE
-  start text COLLATE "C" := served;
-  last_held text;
+  running text[] := array(SELECT grp FROM waxwing.jobs
+    WHERE queue = q.name AND namespace = q.namespace AND status = 'running');
+  ids bigint[];
+  served text;
+  started waxwing.jobs[];
 BEGIN
-  WITH RECURSIVE ring (topic, has_wrapped, has_room, chosen, held) AS (
-    SELECT start, false, false, 0, 0
+  wanted := least(wanted, q.concurrency - cardinality(running));
+  IF q.rate IS NOT NULL THEN
+    q := waxwing._refill(q);
+    wanted := least(wanted, floor(q.tokens));
+  END IF;
+  IF q.paused OR wanted <= 0 THEN
+    RETURN '{}';
+  END IF;
+  -- After 200 topics with a held event, the next round continues behind them.
+  WITH RECURSIVE ring (topic, has_wrapped, id, chosen, held) AS (
+    SELECT q.last_group, false, NULL::bigint, 0, 0
     UNION ALL
-    SELECT n.grp, n.has_wrapped, s.obstacle IS NULL, r.chosen + (s.obstacle IS NULL)::integer,
-      r.held + (s.obstacle = 'held' IS TRUE)::integer
+    SELECT n.grp, n.has_wrapped, CASE WHEN s.is_held = false THEN n.id END,
+      r.chosen + (s.is_held IS FALSE)::integer, r.held + (s.is_held IS TRUE)::integer
     FROM ring r, LATERAL (
-      (SELECT grp, r.has_wrapped FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
-        AND status = 'ready' AND grp > r.topic ORDER BY grp LIMIT 1)
+      (SELECT grp, id, r.has_wrapped FROM waxwing.jobs WHERE namespace = q.namespace
+        AND queue = q.name AND status = 'ready' AND grp > r.topic ORDER BY grp, priority, turn LIMIT 1)
       UNION ALL
-      (SELECT grp, true FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
-        AND status = 'ready' AND NOT r.has_wrapped ORDER BY grp LIMIT 1)
+      (SELECT grp, id, true FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+        AND status = 'ready' AND NOT r.has_wrapped ORDER BY grp, priority, turn LIMIT 1)
       LIMIT 1
     ) n, LATERAL (
-      SELECT CASE WHEN running ? n.grp THEN 'running' ELSE (SELECT 'held' FROM waxwing.jobs
-        WHERE namespace = q.namespace AND grp = n.grp AND status || '' = 'held' LIMIT 1) END AS obstacle
+      SELECT CASE WHEN n.grp <> ALL (running) THEN (SELECT true FROM waxwing.jobs
+        WHERE namespace = q.namespace AND grp = n.grp AND status || '' = 'held' LIMIT 1) IS TRUE END
       OFFSET 0
-    ) s
-    WHERE r.chosen < free AND r.held < 200 AND NOT (n.has_wrapped AND n.grp > start)
+    ) s (is_held)
+    WHERE r.chosen < wanted AND r.held < 200 AND NOT (n.has_wrapped AND n.grp > q.last_group)
   )
-  SELECT coalesce(array_agg(topic) FILTER (WHERE has_room), '{}'), min(topic) FILTER (WHERE held = 200)
-  INTO groups, last_held FROM ring;
-  -- The next round continues behind many topics with a held event.
-  served := coalesce(groups[cardinality(groups)], last_held, served);
-END $$;
-
--- Locks the first ready event of each topic. A topic starts no event if another transaction has
--- locked its first one.
-CREATE OR REPLACE FUNCTION waxwing._lock_events(q waxwing.queues, topics text[])
-RETURNS bigint[] LANGUAGE plpgsql AS $$
-BEGIN
-  RETURN array(
-    SELECT unlocked.id FROM unnest(topics) topic, LATERAL (
-      SELECT id FROM waxwing.jobs
-      WHERE namespace = q.namespace AND queue = q.name AND status = 'ready'
-        AND grp = topic COLLATE "C"
-      ORDER BY priority, turn LIMIT 1
-    ) oldest, LATERAL (
-      SELECT id FROM waxwing.jobs WHERE id = oldest.id AND status || '' = 'ready'
-      FOR UPDATE SKIP LOCKED
-    ) unlocked);
+  SELECT array_agg(id), (array_agg(topic) FILTER (WHERE id IS NOT NULL OR held = 200))[
+    count(*) FILTER (WHERE id IS NOT NULL OR held = 200)]
+  INTO ids, served FROM ring;
+  WITH taken AS (
+    UPDATE waxwing.jobs j SET status = 'running', attempt = attempt + 1, ready_since = due,
+      due = clock_timestamp() + waxwing._ticket_time(q.name), ticket = gen_random_uuid()
+    WHERE id = ANY (array(
+      SELECT id FROM waxwing.jobs WHERE id = ANY (ids) AND status || '' = 'ready'
+      FOR UPDATE SKIP LOCKED))
+    RETURNING j
+  ) SELECT coalesce(array_agg(j), '{}') INTO started FROM taken;
+  IF q.rate IS NOT NULL AND cardinality(started) > 0 OR served <> q.last_group THEN
+    UPDATE waxwing.queues SET last_group = served, tokens_at = q.tokens_at,
+      tokens = greatest(0, q.tokens - cardinality(started))
+    WHERE namespace = q.namespace AND name = q.name;
+  END IF;
+  RETURN started;
 END $$;
 
 -- `reply_to` has the topic of the node that waits for an event, and its number for the event.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use deadpool_postgres::{Client, Manager, PoolError};
+use deadpool_postgres::{Client, Manager, PoolError, QueueMode};
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
@@ -81,7 +81,9 @@ pub(crate) struct Pool {
 impl Pool {
     pub(crate) fn new(address: &Address) -> Self {
         let manager = Manager::new(address.config.clone(), address.tls.clone());
-        let clients = deadpool_postgres::Pool::builder(manager).max_size(CONNECTIONS_MAX).build();
+        // The server process that has run last still has its plans in the processor's cache.
+        let builder = deadpool_postgres::Pool::builder(manager).queue_mode(QueueMode::Lifo);
+        let clients = builder.max_size(CONNECTIONS_MAX).build();
         Self {
             clients: clients.expect("a pool without time limits needs no runtime"),
             all: Slots::new(0),

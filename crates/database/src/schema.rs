@@ -69,7 +69,9 @@ impl Database {
             }
             match self.client().await?.batch_execute(&sql).await {
                 Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => {}
-                migrated => return Ok(migrated.map(|()| true)?),
+                Err(error) => return Err(error.into()),
+                // A busy table's watch can be repaired only after the migration's locks have ended.
+                Ok(()) => return self.json("repair", &[]).await.map(|_| true),
             }
             sleep(PAUSE).await;
         }
