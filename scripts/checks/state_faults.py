@@ -1,11 +1,15 @@
 #!/usr/bin/env python3
 """Checks topics with state: pages bid in auctions while nodes, handlers and PostgreSQL fail.
 
+Each fault meets runs of several events. If RELEASED_BIN names the program of the latest release, one
+node runs it, and is the dispatcher for a while before each fault.
+
 Without --minutes, the run has a few short faults, and the checker must then find planted bugs.
 """
 
 from __future__ import annotations
 
+import os
 import time
 from collections import Counter
 from contextlib import ExitStack
@@ -18,7 +22,12 @@ from database_run.pages import Crowd
 from database_run.system import PATIENCE, System, web_address
 from nodes import Failed, wait_until
 
-SHORT_FAULTS = [["kill handler"], ["kill dispatcher", "kill database", "pause handler"]]
+SHORT_FAULTS = [
+    ["kill handlers"],
+    ["kill dispatcher"],
+    ["kill database"],
+    ["kill node", "kill database", "pause handler"],
+]
 
 #: The finding that each bug must cause, a text in the SQL functions, and its replacement. The bugs
 #: of a round are planted together. No bug causes another finding of its round or of a later one.
@@ -30,20 +39,23 @@ BUGS = [
             "UPDATE waxwing.jobs SET key = NULL WHERE namespace = job.namespace",
         ),
         "refused bid counts": (
-            "earlier_reply := job.reply;",
-            "IF event_id % 4 = 0 THEN outcome := 'refused'; END IF; error_state := 'WX429';"
-            " error_text := 'planted'; error_hint := '';",
+            "event_id := ids[i];",
+            "event_id := ids[i]; IF event_id % 4 = 0 THEN outcome := 'refused'; END IF;"
+            " error_state := 'WX429'; error_text := 'planted'; error_hint := '';",
         ),
     },
     {
-        "answered bid is lost": ("new_state IS NOT NULL", "job.id % 4 <> 1"),
-        "bid counts twice": (
-            "IF job.once IS NULL THEN",
-            "IF job.id % 4 = 2 AND job.attempt = 1 THEN UPDATE waxwing.jobs SET status = 'ready'"
-            " WHERE id = job.id; ELSIF job.once IS NULL THEN",
+        "answered bid is lost": (
+            "WHERE json_typeof(a.state) <> 'null'",
+            "WHERE json_typeof(a.state) <> 'null' AND (a.job).id % 4 <> 1",
         ),
-        "broken chain": ("stored := stored + 1;", "stored := stored + 2;"),
+        "bid counts twice": (
+            "for_page := '[]';",
+            "for_page := '[]'; IF job.id % 4 = 2 AND waxwing._is_of_page(job) THEN"
+            " PERFORM waxwing._send(job.namespace, job.grp, job.payload, NULL); END IF;",
+        ),
     },
+    {"broken chain": ("SET version = excluded.version,", "SET version = excluded.version + 1,")},
 ]
 
 
@@ -100,6 +112,8 @@ def report(crowd: Crowd, records: Records) -> None:
         f"bids: {dict(outcomes.most_common())}; {counted} have counted; {len(winners)} auctions "
         f"have ended; late bids have replaced {replaced} timers"
     )
+    shared = Counter(it["state"]["in_list"] for it in records.changes if it["shared"] > 1)
+    say(f"events that have shared a commit: {shared[False]} singly, {shared[True]} in lists")
     found = check(records)
     for kind, cases in found.items():
         say(f"{kind}: {len(cases)} times, first {cases[:3]}")
@@ -141,13 +155,23 @@ def find_bugs(system: System, crowd: Crowd, bugs: dict[str, tuple[str, str]]) ->
 
 def run(program: Path, folder: Path, seed: int, minutes: float, ports: int) -> None:
     with ExitStack() as stack:
-        system = System(stack, program, folder, ports, "auction.sql")
+        released = Path(path).resolve() if (path := os.environ.get("RELEASED_BIN")) else None
+        system = System(stack, program, folder, ports, "auction.sql", released)
         crowd = open_pages(stack, system, seed)
 
-        def wait_working() -> None:
+        def wait_for(what: str, condition: str) -> None:
             crowd.raise_errors()
-            ended = "SELECT 1 FROM changes WHERE state->>'type' = 'timer' AND at > %s LIMIT 1"
-            system.wait_for("an auction ends", ended, time.time())
+            query = f"SELECT 1 FROM changes WHERE {condition} AND at > %s LIMIT 1"
+            system.wait_for(what, query, time.time())
+
+        def wait_working() -> None:
+            if released:
+                system.hand_over(system.nodes[-1])
+            wait_for("an auction ends", "state->>'type' = 'timer'")
+            if released:
+                system.hand_over(system.nodes[0])
+            wait_for("single calls share a commit", "shared > 1 AND topic = 'art:hot'")
+            wait_for("a list is stored", "(state->'in_list')::boolean")
 
         crowd.bidding.set()
         inject_faults(system, wait_working, seed, minutes, SHORT_FAULTS)

@@ -49,13 +49,18 @@ def plan(
 
 def fault(
     system: System, name: str, dice: random.Random, dispatcher: int
-) -> AbstractContextManager[None]:
+) -> AbstractContextManager[object]:
     kills, target = name.startswith("kill"), name.split()[-1]
     if target in ("dispatcher", "node"):
         distance = dice.choice([1, 2]) if target == "node" else 0
         return system.node_fault(system.nodes[(dispatcher + distance) % 3], kills)
     if target == "handler":
         return system.handler_fault(dice.choice(system.handlers), kills)
+    if target == "handlers":
+        both = ExitStack()
+        for handler in system.handlers:
+            both.enter_context(system.handler_fault(handler, kills))
+        return both
     if target == "tickets":
         system.end_tickets()
         return nullcontext()

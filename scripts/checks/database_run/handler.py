@@ -17,7 +17,7 @@ from database_run import auction
 def answer(log: Path, call: dict[str, Any]) -> dict[str, Any]:
     """Follows the job's plan. The effects name this run of the job."""
     if call.get("type") == "probe":
-        return {}
+        return auction.answer_run(call) if "run" in call else {}
     if "version" in call:
         return auction.answer(call)
     run = os.urandom(8).hex()

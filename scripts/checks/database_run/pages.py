@@ -17,9 +17,12 @@ from typing import Any
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import WebSocketException
 
+from database_run.auction import HOT
 from database_run.checker import Row
 
 PAGES = 100
+#: So many pages bid almost without a pause, and only in a hot topic.
+HOT_PAGES = 16
 #: The two halves have different handlers.
 AUCTIONS = [f"{half}:{number}" for half in ("art", "cars") for number in range(10)]
 AUCTIONS_OF_PAGE = 3
@@ -48,6 +51,9 @@ class Page:
         self.crowd, self.number = crowd, number
         self.dice = random.Random(f"{crowd.seed} page {number}")
         self.topics = [AUCTIONS[(number + 7 * at) % 20] for at in range(AUCTIONS_OF_PAGE)]
+        self.pause = 6.0
+        if number < HOT_PAGES:
+            self.topics, self.pause = [HOT[number % 2]], 0.02
         self.positions: dict[str, str] = {}
         self.stale: set[str] = set()
         #: Each topic, lot and winner that the page has shown.
@@ -81,7 +87,8 @@ class Page:
         leaves = time.monotonic() + self.dice.uniform(5, 40)
         while time.monotonic() < leaves:
             with suppress(asyncio.TimeoutError):
-                await self.receive(socket, None, self.dice.uniform(0, 6))
+                pause = self.pause if self.crowd.bidding.is_set() else 1
+                await self.receive(socket, None, self.dice.uniform(0, pause))
             for topic in sorted(self.stale):
                 await self.load(socket, topic)
             if self.crowd.bidding.is_set():

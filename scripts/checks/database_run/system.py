@@ -44,8 +44,13 @@ def read_lines(path: Path) -> list[Row]:
     return [json.loads(line) for line in path.read_text().split("\n")[:-1] if line.startswith("{")]
 
 
-def start_nodes(stack: ExitStack, program: Path, nodes: list[Node], url: str) -> Path:
-    """Starts a cluster with a database. Returns the file with the secret of tokens and handlers."""
+def start_nodes(
+    stack: ExitStack, program: Path, nodes: list[Node], url: str, released: Path | None = None
+) -> Path:
+    """Starts a cluster with a database. Returns the file with the secret of tokens and handlers.
+
+    The last node runs the program `released`, if there is one.
+    """
     # Nodes without keys ignore rules.
     folder = nodes[0].folder
     access = folder / "access.toml"
@@ -65,7 +70,8 @@ def start_nodes(stack: ExitStack, program: Path, nodes: list[Node], url: str) ->
     flags += ["--secret-file", str(cluster_secret)]
     for node in nodes:
         web = ["--listen-web", web_address(node)]
-        node.start(program, *group_flags(nodes), *flags, *web)
+        own = released if released and node is nodes[-1] else program
+        node.start(own, *group_flags(nodes), *flags, *web)
     wait_linked(nodes)
     wait_until("the nodes have a leader", PATIENCE, lambda: is_one_group(nodes), 0.25)
     nodes[0].run("--timeout=60s", "namespace", "create", "default")
@@ -96,7 +102,15 @@ class HandlerProcess:
 class System:
     """Three nodes, two handlers, and PostgreSQL with a synchronous standby."""
 
-    def __init__(self, stack: ExitStack, program: Path, folder: Path, ports: int, tables: str):
+    def __init__(
+        self,
+        stack: ExitStack,
+        program: Path,
+        folder: Path,
+        ports: int,
+        tables: str,
+        released: Path | None = None,
+    ):
         self.nodes = [Node(f"n{at}", ports + PORTS_PER_NODE * at, folder) for at in range(3)]
         self.calls = folder / "calls.jsonl"
         self.calls.touch()
@@ -119,7 +133,7 @@ class System:
         for port in (ports + 2, ports + 3):
             self.handlers.append(handler := HandlerProcess(port, self.calls))
             stack.callback(handler.kill)
-        self.secret = start_nodes(stack, program, self.nodes, self.url)
+        self.secret = start_nodes(stack, program, self.nodes, self.url, released)
 
     def add_rule(self, pattern: str, *flags: object, handler: HandlerProcess | None = None) -> None:
         if handler:
@@ -159,6 +173,17 @@ class System:
             self.faulty.name if self.faulty else "",
         )
         return next(node for node in self.nodes if node.name == row["name"])
+
+    def hand_over(self, node: Node) -> None:
+        """Gives the role of the dispatcher to this node. Its predecessor is not warned."""
+        newest = "SELECT id FROM waxwing.nodes WHERE id LIKE %s ORDER BY since DESC LIMIT 1"
+
+        def has_role() -> bool:
+            give = f"UPDATE waxwing.meta SET dispatcher = ({newest}), until = now() + '3 s'"
+            self.sql(give, f"{node.name}/%")
+            return self.dispatcher() is node
+
+        wait_until(f"{node.name} is the dispatcher", PATIENCE, has_role)
 
     def wait_healthy(self) -> None:
         """Waits until history has two copies again, so that another node may fail."""
