@@ -190,13 +190,28 @@ async fn reply_passes_the_messages_of_other_tenants() {
     );
     sql.run(&fill).await;
     assert_eq!(sql.column(passed).await, ["earlier", "reply"]);
-    // A change among the other rows could be for this tenant's topic.
+    // This change could be for any tenant.
     sql.run(
         "CREATE TABLE games (id int PRIMARY KEY, team text);
-         SELECT waxwing.watch('games', 'game:{id}', namespace => 'team-{team}')",
+         SELECT waxwing.watch('games', 'games', namespace => '{team}');
+         UPDATE waxwing.outbox SET namespace = '{team}' WHERE id = 2000",
     )
     .await;
     assert_eq!(sql.column(passed).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn page_learns_that_its_follower_may_have_run() {
+    let (_postgres, sql) = without_node().await;
+    sql.run(&format!("{SEND}; UPDATE waxwing.jobs SET expires = now() + '1 h'; {TAKE}")).await;
+    let failures = "SELECT payload->>'failure' FROM waxwing.outbox ORDER BY id";
+    // Only `e` is no follower.
+    sql.run("UPDATE waxwing.jobs SET expires = now(); SELECT waxwing._sweep()").await;
+    assert_eq!(sql.column(failures).await, ["busy"]);
+    let unsent = "SELECT waxwing._store(ARRAY[id], ARRAY[ticket], '{unsent}', '{refused}')
+        FROM waxwing.jobs WHERE status = 'running'";
+    sql.run(&format!("{unsent}; {TAKE}; {unsent}")).await;
+    assert_eq!(sql.column(failures).await, ["busy", "down", "failed"]);
 }
 
 #[tokio::test]

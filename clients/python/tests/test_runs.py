@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from asgiref.sync import async_to_sync
 from django.core.signals import got_request_exception
-from django.db import connection
+from django.db import DatabaseError, connection, connections
 from django.test import RequestFactory
 from django_project.settings import HANDLER_SECRET
 from test_handlers import JOIN, sign
@@ -157,7 +157,7 @@ CASES: dict[str, tuple[list[Any], list[Any]]] = {
     "replaced states have no size": ([HALF] * 3, [CHANGED, CHANGED, HALF]),
     "long answers": ([LONG] * 3, [LONG] * 2),
     "own members": ([{"changed": True, "runs": 0}, ONE | CHANGED], [{}, ONE]),
-    "text that the database changes": ([{"state": "\0"}, TWO], [{"state": "\0"}]),
+    "state that the database refuses": ([ONE, {"state": "\0"}, TWO], [ONE, {"state": "\0"}]),
 }
 
 
@@ -254,3 +254,20 @@ def test_atomic_request_undoes_only_the_failed_event(
         ask(insert, run(event(1), event(0)))
         cursor.execute("SELECT number FROM steps")
         assert (cursor.fetchall(), len(reported)) == ([(1,)], 1)
+
+
+@pytest.mark.parametrize("ask", ["view"], indirect=True)
+def test_failed_savepoint_gives_its_event_one_answer(
+    ask: Ask, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def break_transaction(call: Call) -> Any:
+        def fail(savepoint: str) -> None:
+            del vars(connections["default"])["savepoint_commit"]
+            raise DatabaseError("the transaction is aborted")
+
+        vars(connections["default"])["savepoint_commit"] = fail
+        return ONE
+
+    monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
+    answers = without_mark(ask(break_transaction, run(event(0), event(1))))
+    assert [it.get("status") for it in answers] == ["failed"]

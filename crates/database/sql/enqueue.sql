@@ -15,11 +15,7 @@ BEGIN
   PERFORM waxwing._delete_trace(job);
 END $$;
 
--- PostgreSQL inlines these two tests. The `_check` functions name the fault of a job that fails them.
-CREATE OR REPLACE FUNCTION waxwing._is_name(name text) RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
-  SELECT octet_length(name) <= 64 AND name COLLATE "C" ~ '^[A-Za-z0-9.-][A-Za-z0-9._-]*$'
-$$;
-
+-- PostgreSQL inlines this test. The `_check` functions name the fault of a job that fails it.
 CREATE OR REPLACE FUNCTION waxwing._fits(kind text, grp text, payload json)
 RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
   SELECT octet_length(kind) BETWEEN 1 AND 255 AND octet_length(grp) <= 1024

@@ -163,13 +163,11 @@ BEGIN
   PERFORM waxwing._next_messages(NULL, published);
 END $$;
 
--- The rows that pass a backlog: replies, and the earlier messages of their tenants. A message stays
--- in line if a watch for several tenants could have an earlier change for its topic.
+-- The rows that pass a backlog: replies, and the earlier messages of their tenants. No message passes
+-- a change whose watch has a template that fits its tenant.
 CREATE OR REPLACE FUNCTION waxwing._urgent_messages() RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
-  watched text[] := array(
-    SELECT regexp_replace(regexp_replace(topic, '[%_\\]', '\\\&', 'g'), '\{[^{}]*\}', '%', 'g')
-    FROM waxwing.watches WHERE namespace LIKE '%{%');
+  first_change bigint;
   tenant record;
   ids bigint[] := '{}';
 BEGIN
@@ -178,9 +176,13 @@ BEGIN
       ORDER BY id LIMIT 10000) own
     WHERE columns IS NOT NULL GROUP BY 1 ORDER BY count(*)
   LOOP
+    SELECT min((SELECT id FROM waxwing.outbox WHERE namespace COLLATE "C" = w.namespace
+      ORDER BY id LIMIT 1)) INTO first_change
+    FROM waxwing.watches w WHERE w.namespace LIKE '%{%'
+      AND tenant.name LIKE regexp_replace(w.namespace, '\{[^{}]*\}', '%', 'g');
     ids := ids || array(
       WITH messages AS (
-        SELECT id, topic LIKE ANY (watched) OR row_number() OVER (ORDER BY id) > 500 AS stays
+        SELECT id, id > first_change OR row_number() OVER (ORDER BY id) > 500 AS stays
         FROM waxwing.outbox WHERE namespace COLLATE "C" = tenant.name AND id < tenant.last
         ORDER BY id LIMIT 501)
       SELECT id FROM (SELECT id FROM messages UNION ALL SELECT unnest(tenant.replies)) line

@@ -8,8 +8,7 @@ RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
   payload := coalesce(payload, 'null');
   -- This test is faster than the checks, which decide about all other arguments.
-  IF (octet_length(topic) BETWEEN 1 AND 1024 AND octet_length(event) BETWEEN 1 AND 255
-    AND event !~ '^\s*(phx_|presence_|chan_reply_|gap)'
+  IF (octet_length(topic) BETWEEN 1 AND 1024 AND waxwing._is_valid_event(event)
     AND octet_length(payload::text) <= 262144 AND strpos(payload::text, '\u0000') = 0) IS NOT TRUE
   THEN
     PERFORM waxwing._check_text('topic', topic, 1, 1024), waxwing._check_event(event),

@@ -177,7 +177,8 @@ BEGIN
       job.reply_to := NULL;
       PERFORM waxwing._fail_attempt(job, result.detail);
     ELSIF waxwing._is_of_page(job) THEN
-      PERFORM waxwing._drop_event(job, CASE result.outcome WHEN 'unsent' THEN 'down' ELSE 'failed' END);
+      PERFORM waxwing._drop_event(job,
+        CASE WHEN result.outcome = 'unsent' AND job.reply IS NULL THEN 'down' ELSE 'failed' END);
     ELSE
       PERFORM waxwing._put_back(job, result.outcome, result.detail);
     END IF;

@@ -5,7 +5,8 @@
 -- - Only the first event of a run is `running`. Its *followers* stay `ready` until the commit, so a
 --   crash leaves nothing to undo.
 -- - A run is stored completely or not at all, and only on the version that its first event has seen.
--- - A reply leaves after the commit, and a page's reply follows the earlier messages of its tenant.
+-- - A reply leaves after the commit, and follows the messages of its run so far. That of a page also
+--   follows the earlier rows of its namespace in the outbox.
 
 DROP FUNCTION IF EXISTS waxwing._answer_event;
 
@@ -19,9 +20,10 @@ BEGIN
   END IF;
 END $$;
 
--- Returns up to `wanted` followers for each event that has started, with that event's ticket. They
--- have 256 KiB at most, and end before:
+-- Returns up to `wanted` followers for each event that has started and has no `error`, with that
+-- event's ticket. They have 256 KiB at most, and end before:
 --
+-- - a payload that is stored in over 16 KiB, which is slow to read;
 -- - a timer, because an earlier answer may cancel it;
 -- - an event that has failed before, and may fail again;
 -- - the event of a page that is about to expire.
@@ -48,7 +50,7 @@ BEGIN
   ) f WHERE e.error IS NULL AND f.bytes <= 262144;
   IF of_pages IS NOT NULL THEN
     -- With `ready_since`, an event that expires is not reported as unseen by the handler.
-    UPDATE waxwing.jobs SET ready_since = due WHERE id = ANY (array(
+    UPDATE waxwing.jobs j SET ready_since = due, reply = waxwing._seen_mark(j) WHERE id = ANY (array(
       SELECT id FROM waxwing.jobs WHERE id = ANY (of_pages) FOR NO KEY UPDATE SKIP LOCKED));
     GET DIAGNOSTICS marked = ROW_COUNT;
   END IF;

@@ -158,7 +158,7 @@ CREATE UNIQUE INDEX IF NOT EXISTS jobs_once ON waxwing.jobs (namespace, queue, g
 -- | budget   | how many further events it may cause without a pause; NULL is 1,000 |
 -- | reply_to | the node that waits for it                                          |
 -- | expires  | when the event of a page is dropped, unless it has started          |
--- | reply    | the reply to a done event with `once`                               |
+-- | reply    | the reply to a done event with `once`; until then, see `_seen_mark` |
 --
 -- Other jobs use `budget` as a mark, and `reply` for their start; see progress.sql and records.sql.
 ALTER TABLE waxwing.jobs ADD IF NOT EXISTS budget integer, ADD IF NOT EXISTS reply_to text,
@@ -270,12 +270,14 @@ RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
   SELECT namespace LIKE replace(replace(pattern, '_', '\_'), '*', '%')
 $$;
 
+CREATE OR REPLACE FUNCTION waxwing._is_name(name text) RETURNS boolean LANGUAGE sql IMMUTABLE AS $$
+  SELECT octet_length(name) <= 64 AND name COLLATE "C" ~ '^[A-Za-z0-9.-][A-Za-z0-9._-]*$'
+$$;
+
 CREATE OR REPLACE FUNCTION waxwing._check_name(what text, name text)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-  IF name IS NULL OR octet_length(name) > 64
-    OR name COLLATE "C" !~ '^[A-Za-z0-9.-][A-Za-z0-9._-]*$'
-  THEN
+  IF waxwing._is_name(name) IS NOT TRUE THEN
     PERFORM waxwing._refuse(400, format('the %s %L is invalid', what, left(name, 80)),
       'use 1 to 64 letters, digits, dots, dashes or _, and do not begin with _');
   END IF;

@@ -129,8 +129,7 @@ BEGIN
         coalesce(body::json->'payload', '{}'), ',"user":' || to_json(r."user")) ELSE body END AS call,
       octet_length(topic) BETWEEN 1 AND 1024 AND octet_length(body) <= 262144
         AND strpos(body, '\u0000') = 0 AND (source <> 'request' OR
-          namespace COLLATE "C" ~ '^[A-Za-z0-9][A-Za-z0-9._-]*$' AND octet_length(namespace) <= 64
-          AND waxwing._is_valid_event(r.event)
+          waxwing._is_name(namespace) AND waxwing._is_valid_event(r.event)
           AND octet_length(concat(r."user", r.once)) <= 1024
           AND (r.traceparent IS NULL OR waxwing._is_traceparent(r.traceparent))
           AND array(SELECT json_object_keys(body::json)) <@ '{event,payload,user,once,traceparent}'
@@ -227,6 +226,11 @@ BEGIN
   END LOOP;
 END $$;
 
+-- The `reply` of an event that is sent to the handler. It is `true` if it may have been sent before.
+CREATE OR REPLACE FUNCTION waxwing._seen_mark(job waxwing.jobs) RETURNS json LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN job.ready_since IS NOT NULL THEN json 'true' END
+$$;
+
 DROP FUNCTION IF EXISTS waxwing._is_blocked, waxwing._lock_events;
 
 -- Like `_take`, for events. It goes around the topics from `last_group`, and starts the first event
@@ -274,7 +278,8 @@ BEGIN
   INTO ids, served FROM ring;
   WITH taken AS (
     UPDATE waxwing.jobs j SET status = 'running', attempt = attempt + 1, ready_since = due,
-      due = clock_timestamp() + waxwing._ticket_time(q.name), ticket = gen_random_uuid()
+      due = clock_timestamp() + waxwing._ticket_time(q.name), ticket = gen_random_uuid(),
+      reply = waxwing._seen_mark(j)
     WHERE id = ANY (array(
       SELECT id FROM waxwing.jobs WHERE id = ANY (ids) AND status || '' = 'ready'
       FOR UPDATE SKIP LOCKED))
@@ -430,7 +435,10 @@ BEGIN
   UPDATE waxwing.jobs SET status = 'ready' WHERE id = ANY (array(
     SELECT id FROM waxwing.jobs WHERE status = 'held' AND due <= now()
     ORDER BY due LIMIT 1000 FOR UPDATE SKIP LOCKED));
-  FOR job IN SELECT * FROM waxwing.jobs WHERE status || '' = 'ready' AND expires <= now()
+  -- A follower may be at the handler while an event of its topic runs.
+  FOR job IN SELECT * FROM waxwing.jobs j WHERE status || '' = 'ready' AND expires <= now()
+    AND (ready_since IS NULL OR NOT EXISTS (SELECT FROM waxwing.jobs WHERE queue = j.queue
+      AND namespace = j.namespace AND status = 'running' AND grp = j.grp))
     ORDER BY expires LIMIT 5000 FOR UPDATE SKIP LOCKED
   LOOP
     PERFORM waxwing._drop_event(job, CASE WHEN job.ready_since IS NULL THEN 'busy' ELSE 'failed' END);

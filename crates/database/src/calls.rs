@@ -108,14 +108,13 @@ impl Outcome {
     pub(crate) fn label(&self) -> &'static str {
         match self {
             Self::Done(_) | Self::Run(_) => "done",
-            Self::Again => "again",
             Self::Answer(answer) => match serde_json::from_str::<Head<'_>>(answer) {
                 Ok(Head { status: "done", .. }) => "done",
                 Ok(Head { status: "failed", .. }) => "failed",
                 Ok(Head { status: "later", .. }) => "later",
                 _ => "error",
             },
-            Self::Error(_) | Self::Oversize(_) | Self::Crashed(_) => "error",
+            Self::Error(_) | Self::Oversize(_) | Self::Crashed(_) | Self::Again => "error",
             Self::Unsent(_) | Self::Down(_) | Self::Unclear(_) | Self::Running => "handler_down",
         }
     }

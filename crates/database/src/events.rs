@@ -30,6 +30,7 @@ use waxwing_runtime::supervise::Task;
 use crate::calls::Json;
 use crate::connection::Argument;
 use crate::dispatcher::Shared;
+use crate::jobs::lists;
 use crate::{DatabaseError, Dispatcher};
 
 /// Clients stop waiting after 10 s.
@@ -291,13 +292,16 @@ pub(crate) fn deliver(shared: &Arc<Shared>, replies: &[Row]) {
     }
     for (topic, replies) in of_others {
         let (broker, topic) = (shared.deps.broker.clone(), topic.to_owned());
-        let messages = Messages::of_event("reply", replies);
+        let batches = lists(replies.into_iter(), usize::MAX, |reply| reply.len());
+        let batches = Vec::from_iter(batches.into_iter().map(|it| Messages::of_event("reply", it)));
         shared.deps.supervisor.spawn_unlisted(Task::HandlerCalls, async move {
             let namespace = Namespace::parse_internal("_waxwing").expect("the name is valid");
-            let sent =
-                broker.publish_for_database(&namespace, &topic, messages, None, Served::None);
-            if let Ok(Some(publish)) = sent.await {
-                publish.confirmed().await;
+            for batch in batches {
+                let sent =
+                    broker.publish_for_database(&namespace, &topic, batch, None, Served::None);
+                if let Ok(Some(publish)) = sent.await {
+                    publish.confirmed().await;
+                }
             }
         });
     }

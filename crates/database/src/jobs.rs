@@ -508,8 +508,8 @@ impl Rounds {
     }
 }
 
-/// Divides calls into lists of up to `len_max`, within the limit of their size.
-fn lists<T>(
+/// Divides calls or replies into lists of up to `len_max`, within the limit of their size.
+pub(crate) fn lists<T>(
     calls: impl Iterator<Item = T>,
     len_max: usize,
     bytes_of: impl Fn(&T) -> usize,

@@ -1,13 +1,13 @@
 //! Runs: the events of one topic that share a commit. `sql/runs.sql` stores them.
 //!
 //! The handler receives each event with the state of the previous answer, in one call for each
-//! event or in one *list* for all. Only the first event has a ticket. The others are *followers*.
+//! event or in one *joint* call for all. Only the first event has a ticket. The others are *followers*.
 //!
 //! Invariants:
 //!
 //! - A result has answers in their order, and the state after its last answer.
 //! - A follower that fails, or whose call is still open, takes the ticket over from that result.
-//! - A list that fails uses no attempt. Its events continue as single calls.
+//! - A joint call that fails uses no attempt. Its events continue as single calls.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -44,7 +44,7 @@ enum Change {
     None,
     /// The new JSON. `null` deletes the state.
     To(String),
-    /// A list omits a state that one of its later answers replaces.
+    /// A joint call omits a state that one of its later answers replaces.
     Omitted,
 }
 
@@ -70,10 +70,10 @@ pub(crate) struct Answers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Finding {
     Nothing,
-    TakesLists,
-    TakesNoLists,
-    /// A list has failed. Single calls up to the event with this id show which event is at fault.
-    ListFailed(i64),
+    TakesRuns,
+    TakesNoRuns,
+    /// A joint call has failed. Single calls up to the event with this id show which event is at fault.
+    JointCallFailed(i64),
 }
 
 #[derive(Debug)]
@@ -90,6 +90,8 @@ pub(crate) struct Run {
     answers: Vec<EventAnswer>,
     /// The number of events with an answer or a failure.
     pub(crate) handled: usize,
+    /// The handler may have run events whose answers are lost.
+    has_lost_answers: bool,
 }
 
 #[derive(Deserialize)]
@@ -150,11 +152,11 @@ impl Event {
 }
 
 impl EventAnswer {
-    fn new(job: i64, before: i64, members: &Members<'_>, is_in_list: bool) -> Self {
+    fn new(job: i64, before: i64, members: &Members<'_>, is_joint: bool) -> Self {
         let (change, after) = match members.state.map(RawValue::get) {
             Some(NO_STATE) => (Change::To(NO_STATE.to_owned()), 0),
             Some(state) => (Change::To(state.to_owned()), before + 1),
-            None if is_in_list && is_true(members.changed) => (Change::Omitted, before + 1),
+            None if is_joint && is_true(members.changed) => (Change::Omitted, before + 1),
             None => (Change::None, before),
         };
         let [status, response, effects] = [members.status, members.response, members.effects]
@@ -183,7 +185,18 @@ impl Run {
         (state, version): (String, i64),
         events: VecDeque<Event>,
     ) -> Self {
-        Self { ticket, topic, time_ms, state, version, events, answers: Vec::new(), handled: 0 }
+        let answers = Vec::new();
+        Self {
+            ticket,
+            topic,
+            time_ms,
+            state,
+            version,
+            events,
+            answers,
+            handled: 0,
+            has_lost_answers: false,
+        }
     }
 
     /// About the size of its largest call.
@@ -191,12 +204,12 @@ impl Run {
         self.state.len() + self.events.iter().map(|it| it.payload.len() + 200).sum::<usize>()
     }
 
-    /// The call for the next event, or the list of all. A list looks like a probe, so a handler
-    /// that doesn't know lists runs none of its events.
-    pub(crate) fn call(&self, namespace: &str, elapsed_ms: u64, is_list: bool) -> Call {
+    /// The call for the next event, or the joint call. That looks like a probe, so a handler that
+    /// doesn't know the form runs none of its events.
+    pub(crate) fn call(&self, namespace: &str, elapsed_ms: u64, is_joint: bool) -> Call {
         let Self { state, version, .. } = self;
         let (topic, time) = (Value::from(&*self.topic), self.time_ms.cast_unsigned() + elapsed_ms);
-        if is_list {
+        if is_joint {
             let events = self.events.iter().map(|event| {
                 let (Event { job, attempt, .. }, (trace, others)) = (event, event.members());
                 let body = format!(r#"{{"id":"event_{job}","attempt":{attempt},{others}"#);
@@ -223,42 +236,48 @@ impl Run {
     pub(crate) fn receive(
         &mut self,
         answer: Result<&RawValue, Outcome>,
-        is_list: bool,
+        is_joint: bool,
         results: &mut Vec<(Ticket, Outcome)>,
     ) -> Finding {
         #[derive(Deserialize)]
-        struct List<'a> {
+        struct Joint<'a> {
             #[serde(borrow)]
             answers: Vec<&'a RawValue>,
         }
         let last_job = self.events.iter().map(|it| it.job).max().unwrap_or_default();
         let values = match answer {
-            Err(_) if is_list => return Finding::ListFailed(last_job),
+            Err(failure) if is_joint => {
+                self.has_lost_answers |= !matches!(failure, Outcome::Unsent(_));
+                return Finding::JointCallFailed(last_job);
+            }
             Err(failure) => {
                 self.fail(failure, results);
                 return Finding::Nothing;
             }
-            Ok(answer) if is_list => match serde_json::from_str(answer.get()) {
-                Ok(List { answers }) if (1..=self.events.len()).contains(&answers.len()) => answers,
-                _ => return Finding::TakesNoLists,
+            Ok(answer) if is_joint => match serde_json::from_str(answer.get()) {
+                Ok(Joint { answers }) if (1..=self.events.len()).contains(&answers.len()) => {
+                    answers
+                }
+                _ => return Finding::TakesNoRuns,
             },
             Ok(answer) => vec![answer],
         };
         let (mut answers, mut failure, mut finding) = (Vec::new(), None, Finding::Nothing);
         for (event, value) in self.events.iter().zip(values) {
             let Ok(members) = event.read(value).map_err(|it| failure = Some(it)) else { break };
-            let takes_lists = is_list || is_true(members.runs);
-            finding = if takes_lists { Finding::TakesLists } else { Finding::TakesNoLists };
+            let takes_runs = is_joint || is_true(members.runs);
+            finding = if takes_runs { Finding::TakesRuns } else { Finding::TakesNoRuns };
             let version = answers.last().map_or(self.version, |it: &EventAnswer| it.versions.1);
-            answers.push(EventAnswer::new(event.job, version, &members, is_list));
+            answers.push(EventAnswer::new(event.job, version, &members, is_joint));
             if answers.last().is_some_and(EventAnswer::is_oversize) {
                 break;
             }
         }
         let known = known_len(&answers);
         if known < answers.len() {
-            (failure, finding) = (None, Finding::ListFailed(last_job));
+            (failure, finding) = (None, Finding::JointCallFailed(last_job));
             answers.truncate(known);
+            self.has_lost_answers = true;
         }
         self.add(answers);
         if let Some(failure) = failure {
@@ -284,6 +303,10 @@ impl Run {
     }
 
     fn fail(&mut self, failure: Outcome, results: &mut Vec<(Ticket, Outcome)>) {
+        let failure = match failure {
+            Outcome::Unsent(reason) if self.has_lost_answers => Outcome::Down(reason),
+            failure => failure,
+        };
         results.extend(self.hand_over());
         results.push((self.ticket.clone(), failure));
         self.handled += 1;

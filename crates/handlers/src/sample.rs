@@ -64,7 +64,9 @@ impl Sample {
         let mut ignored = ignored_members(&body);
         let answers = received.and_then(|body| {
             let read = if self.state.is_some() && self.event.is_some() {
-                ignored.retain(|name| !matches!(&**name, "state" | "runs") && !name.starts_with("effects."));
+                ignored.retain(|name| {
+                    !matches!(&**name, "state" | "runs") && !name.starts_with("effects.")
+                });
                 let values = split_answers(&body, calls.len(), calls.len() > 1);
                 values.and_then(|values| values.into_iter().map(Answer::read_for_state).collect())
             } else {

@@ -28,6 +28,17 @@ def marked(answer: Mapping[str, Any], takes_runs: bool) -> Json:
     return own | {"runs": True} if takes_runs else own
 
 
+def encode_answer(answer: object) -> tuple[bytes, bytes]:
+    """Return the JSON of an answer without its state, and of its state, which may be empty."""
+    answer = answer or {}
+    if not isinstance(answer, Mapping):
+        kind = type(answer).__name__
+        raise TypeError(f"the function returns a {kind}; return accept() or refuse(...)")
+    members = marked(answer, takes_runs=True)
+    state = utf8(dumps(members.pop("state"))) if "state" in members else b""
+    return utf8(dumps(members)), state
+
+
 class Run:
     """The events of a probe with the member `run`, and their answers so far."""
 
@@ -46,7 +57,7 @@ class Run:
         self._has_ended = False
 
     def rows(self, room: int) -> Iterator[Json]:
-        """Yield calls until the answers exceed `room` bytes. Each call needs one `add`.
+        """Yield calls until the answers exceed `room` bytes. Each call needs one answer.
 
         Raise ValueError at a state that Python can't read.
         """
@@ -57,16 +68,14 @@ class Run:
                 return
 
     def add(self, answer: object) -> None:
-        """Keep a copy of an answer. Raise an error, and change nothing, if it is no JSON object."""
-        answer = answer or {}
-        if not isinstance(answer, Mapping):
-            kind = type(answer).__name__
-            raise TypeError(f"the function returns a {kind}; return accept() or refuse(...)")
-        members = marked(answer, takes_runs=True)
-        state = utf8(dumps(members.pop("state"))) if "state" in members else b""
-        text = utf8(dumps(members))
+        self.keep(encode_answer(answer))
+
+    def keep(self, encoded: tuple[bytes, bytes]) -> None:
+        """Keep the result of `encode_answer`."""
+        text, state = encoded
         copy = loads(text.decode())
-        if copy.get("status") not in _VALID_STATUSES or len(state) > _STATE_BYTES_MAX:
+        is_refused = len(state) > _STATE_BYTES_MAX or rb"\u0000" in state
+        if is_refused or copy.get("status") not in _VALID_STATUSES:
             # The node stores the previous state, so that stays in its answer.
             copy |= {"state": loads(state)} if state else {}
             self._has_ended = True
@@ -83,8 +92,6 @@ class Run:
             self.size -= len(self._state)
         self._state = state
         self._writer, self._version = (None, 0) if state == b"null" else (answer, self._version + 1)
-        # The database stores another character in its place, which the next event must see.
-        self._has_ended = rb"\u0000" in state
 
     def answer(self) -> Json:
         """Return the answer to the probe. After `{}`, the node sends the events singly."""

@@ -48,7 +48,7 @@ export async function answerRun(
       state = parts.state;
       const stateBytes = runtime.byteLength(state);
       // The node refuses this state, and stores the previous one.
-      if (stateBytes > BYTES_MAX) break;
+      if (stateBytes > BYTES_MAX || state.includes('\\u0000')) break;
       if (latest) answers[latest.at] = `{"changed":true,${latest.text.slice(1)}`;
       latest = state === 'null' ? undefined : { at, text: parts.text, bytes: stateBytes };
       version = latest ? version + 1 : 0;

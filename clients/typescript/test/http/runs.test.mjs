@@ -42,6 +42,7 @@ test('run sends its last state, and stops early', async (t) => {
     slow: [[slow, slow, {}], [{}, {}]],
     'large answers': [[half, half, {}], [half, half]],
     'large state': [[{ state: 1 }, { state: LARGE }, {}], [{ state: 1 }, { state: LARGE }]],
+    'state with a zero byte': [[{ state: 1 }, { state: '\0' }, {}], [{ state: 1 }, { state: '\0' }]],
     'replaced states': [[{ state: half }, { state: half }, { state: 1 }], [CHANGED, CHANGED, { state: 1 }]],
   };
   for (const [name, [steps, answers]] of Object.entries(cases)) {

@@ -24,7 +24,7 @@ use crate::runs::{Event, Finding, Run};
 /// After this time, a run starts no further request, and stores its answers.
 const RUN_TIME: Duration = Duration::from_millis(20);
 const FOLLOWERS_MAX: usize = 63;
-/// Number of topics with a failed list that a queue remembers.
+/// Number of topics with a failed joint call that a queue remembers.
 const SUSPECTS_MAX: usize = 1_024;
 
 /// What the node has learned of a queue's handler.
@@ -33,27 +33,27 @@ pub(super) struct Pace {
     /// It begins at 0, and grows while runs end in time.
     pub(super) followers: usize,
     pub(super) last_run: Time,
-    /// The handler whose latest answer has announced lists.
-    takes_lists: Option<Arc<Handler>>,
+    /// The handler whose latest answer has announced joint calls.
+    takes_runs: Option<Arc<Handler>>,
     /// These topics get single calls up to the event with this id.
     suspects: HashMap<String, i64>,
 }
 
 impl Pace {
-    fn sends_list(&mut self, handler: &Arc<Handler>, run: &Run) -> bool {
+    fn is_joint(&mut self, handler: &Arc<Handler>, run: &Run) -> bool {
         if self.suspects.get(&run.topic).is_some_and(|last| run.events[0].job <= *last) {
             return false;
         }
         self.suspects.remove(&run.topic);
-        run.events.len() > 1 && self.takes_lists.as_ref() == Some(handler)
+        run.events.len() > 1 && self.takes_runs.as_ref() == Some(handler)
     }
 
     fn note(&mut self, handler: &Arc<Handler>, run: &Run, finding: Finding) {
         match finding {
             Finding::Nothing => {}
-            Finding::TakesLists => self.takes_lists = Some(handler.clone()),
-            Finding::TakesNoLists => self.takes_lists = None,
-            Finding::ListFailed(last) => self.suspect(&run.topic, last),
+            Finding::TakesRuns => self.takes_runs = Some(handler.clone()),
+            Finding::TakesNoRuns => self.takes_runs = None,
+            Finding::JointCallFailed(last) => self.suspect(&run.topic, last),
         }
     }
 
@@ -64,11 +64,11 @@ impl Pace {
         self.suspects.insert(topic.to_owned(), last);
     }
 
-    /// A handler that takes lists ends them in time by itself.
+    /// A handler that takes joint calls ends them in time by itself.
     fn note_end(&mut self, run: &Run, is_late: bool) {
         if !run.events.is_empty() {
             self.followers = run.handled.saturating_sub(1);
-        } else if !is_late || self.takes_lists.is_some() {
+        } else if !is_late || self.takes_runs.is_some() {
             self.followers = FOLLOWERS_MAX.min(2 * self.followers + 1);
         }
     }
@@ -103,10 +103,10 @@ pub(super) async fn drive(
     };
     while !runs.is_empty() {
         let elapsed = clock.now().since(began);
-        let is_list = |run| pace.lock().sends_list(&target.handler, run);
-        let lists: Vec<bool> = runs.iter().map(is_list).collect();
-        let calls = (runs.iter().zip(&lists))
-            .map(|(run, is_list)| run.call(namespace, elapsed.as_millis() as u64, *is_list));
+        let is_joint = |run| pace.lock().is_joint(&target.handler, run);
+        let are_joint: Vec<bool> = runs.iter().map(is_joint).collect();
+        let calls = (runs.iter().zip(&are_joint))
+            .map(|(run, is_joint)| run.call(namespace, elapsed.as_millis() as u64, *is_joint));
         let response = {
             let mut sent = pin!(target.send(shared, calls.collect()));
             match timeout(RUN_TIME.saturating_sub(elapsed), &mut sent).await {
@@ -122,14 +122,14 @@ pub(super) async fn drive(
         };
         target.needs_probe = false;
         let answers = response.answers(runs.len(), target.is_list, false);
-        // A list may have failed the request for the single calls of other topics.
-        let is_repeated = answers.is_err() && lists.contains(&true);
+        // A joint call may have failed the request for the single calls of other topics.
+        let is_repeated = answers.is_err() && are_joint.contains(&true);
         let is_late = clock.now().since(began) >= RUN_TIME;
         let (mut results, mut continued) = (Vec::new(), Vec::new());
-        for (at, (mut run, is_list)) in runs.into_iter().zip(lists).enumerate() {
+        for (at, (mut run, is_joint)) in runs.into_iter().zip(are_joint).enumerate() {
             let (answer, handled) = (answers.as_ref().map(|it| it[at]), run.handled);
             let finding =
-                run.receive(answer.map_err(Clone::clone), is_list || is_repeated, &mut results);
+                run.receive(answer.map_err(Clone::clone), is_joint || is_repeated, &mut results);
             let mut pace = pace.lock();
             pace.note(&target.handler, &run, finding);
             if run.handled == handled || !is_late && !run.events.is_empty() {

@@ -18,14 +18,14 @@ fn run() -> Run {
 
 /// `None` is a failed request.
 fn receive(run: &mut Run, answer: Option<Value>, results: &mut Vec<(Ticket, Outcome)>) -> Finding {
-    let is_list = answer.as_ref().is_none_or(|it| it.is_array() || it.is_null());
+    let is_joint = answer.as_ref().is_none_or(|it| it.is_array() || it.is_null());
     let body = answer.map(|it| match it {
         Value::Array(_) => json!({"answers": it}),
         Value::Null => json!({}),
         single => single,
     });
     let body = body.map(|it| RawValue::from_string(it.to_string()).unwrap());
-    run.receive(body.as_deref().ok_or_else(|| Outcome::Error("500".into())), is_list, results)
+    run.receive(body.as_deref().ok_or_else(|| Outcome::Error("500".into())), is_joint, results)
 }
 
 /// Writes each answer as `ID:BEFORE>AFTER`, with `=STATE` and `+NEXT`, and `|` between commits.
@@ -42,43 +42,43 @@ fn shown(results: &[(Ticket, Outcome)]) -> String {
             assert_eq!(answers.rows().next().unwrap().0, ticket.job);
             answers.rows().map(row).collect::<Vec<_>>().join(" ")
         }
-        other => format!("{}:{}", ticket.job, other.label()),
+        other => format!("{}:{}", ticket.job, other.columns().0),
     });
     results.collect::<Vec<_>>().join(" | ")
 }
 
 #[test]
 fn answers_become_the_results_of_their_case() {
-    use Finding::{ListFailed, Nothing, TakesLists, TakesNoLists};
+    use Finding::{JointCallFailed, Nothing, TakesNoRuns, TakesRuns};
     let (state, changed) = (|value: i32| json!({"state": value}), || json!({"changed": true}));
     let failed = || json!({"status": "failed", "error": "boom"});
     let invalid = || json!({"state": 9, "effects": 1});
     let oversize = || json!({"state": "x".repeat(300_000)});
     let some = |answers: &[Value]| answers.iter().cloned().map(Some).collect::<Vec<_>>();
-    let list = |answers: &[Value]| vec![Some(Value::from(answers))];
+    let joint = |answers: &[Value]| vec![Some(Value::from(answers))];
     for (answers, expected, last_finding) in [
-        (some(&[state(1), state(2), json!({})]), "1:5>6 2:6>7=2 3:7>7", TakesNoLists),
-        (some(&[json!({"state": null}), state(2)]), "1:5>0 2:0>1=2", TakesNoLists),
-        (some(&[state(1), json!({"state": null})]), "1:5>6 2:6>0=null", TakesNoLists),
-        (some(&[json!({"status": "error", "state": 1})]), "1:5>6=1", TakesNoLists),
-        (some(&[json!({"runs": true})]), "1:5>5", TakesLists),
-        // Only a list can omit a state.
-        (some(&[changed()]), "1:5>5", TakesNoLists),
+        (some(&[state(1), state(2), json!({})]), "1:5>6 2:6>7=2 3:7>7", TakesNoRuns),
+        (some(&[json!({"state": null}), state(2)]), "1:5>0 2:0>1=2", TakesNoRuns),
+        (some(&[state(1), json!({"state": null})]), "1:5>6 2:6>0=null", TakesNoRuns),
+        (some(&[json!({"status": "error", "state": 1})]), "1:5>6=1", TakesNoRuns),
+        (some(&[json!({"runs": true})]), "1:5>5", TakesRuns),
+        // Only a joint call can omit a state.
+        (some(&[changed()]), "1:5>5", TakesNoRuns),
         (some(&[failed()]), "1:error", Nothing),
         (some(&[state(1), failed()]), "1:5>6=1+2 | 2:error", Nothing),
         (some(&[state(1), invalid()]), "1:5>6=1+2 | 2:error", Nothing),
-        (list(&[changed(), json!({}), state(3)]), "1:5>6 2:6>6 3:6>7=3", TakesLists),
-        (list(&[changed(), state(2), failed()]), "1:5>6 2:6>7=2+3 | 3:error", TakesLists),
-        (list(&[state(1), oversize(), state(3)]), r#"1:5>6 2:6>7="xxxx"#, TakesLists),
+        (joint(&[changed(), json!({}), state(3)]), "1:5>6 2:6>6 3:6>7=3", TakesRuns),
+        (joint(&[changed(), state(2), failed()]), "1:5>6 2:6>7=2+3 | 3:error", TakesRuns),
+        (joint(&[state(1), oversize(), state(3)]), r#"1:5>6 2:6>7="xxxx"#, TakesRuns),
         // The state before the invalid answer is unknown, so its events run again.
-        (list(&[state(1), changed(), invalid()]), "1:5>6=1", ListFailed(4)),
-        (list(&[changed()]), "", ListFailed(4)),
-        // A handler that doesn't know lists, or fails, uses no attempt.
-        (vec![Some(Value::Null)], "", TakesNoLists),
-        (list(&[]), "", TakesNoLists),
-        (list(&[state(1), state(2), state(3), state(4), state(5)]), "", TakesNoLists),
-        (vec![None], "", ListFailed(4)),
-        (vec![Some(state(1)), None, Some(state(2))], "1:5>6 2:6>7=2", TakesNoLists),
+        (joint(&[state(1), changed(), invalid()]), "1:5>6=1", JointCallFailed(4)),
+        (joint(&[changed()]), "", JointCallFailed(4)),
+        // A handler that doesn't know the form, or fails, uses no attempt.
+        (vec![Some(Value::Null)], "", TakesNoRuns),
+        (joint(&[]), "", TakesNoRuns),
+        (joint(&[state(1), state(2), state(3), state(4), state(5)]), "", TakesNoRuns),
+        (vec![None], "", JointCallFailed(4)),
+        (vec![Some(state(1)), None, Some(state(2))], "1:5>6 2:6>7=2", TakesNoRuns),
     ] {
         let (mut run, mut results) = (run(), Vec::new());
         let findings = answers.into_iter().map(|it| receive(&mut run, it, &mut results));
@@ -89,10 +89,22 @@ fn answers_become_the_results_of_their_case() {
 }
 
 #[test]
+fn event_of_failed_joint_call_is_never_unsent() {
+    let unsent = || Outcome::Unsent("refused".into());
+    for (first, expected) in [(unsent(), "unsent"), (Outcome::Crashed("closed".into()), "down")] {
+        let (mut run, mut results) = (run(), Vec::new());
+        run.receive(Err(first), true, &mut results);
+        run.receive(Err(unsent()), false, &mut results);
+        assert_eq!(results[0].1.columns().0, expected);
+    }
+}
+
+#[test]
 fn follower_receives_the_previous_state_and_version() {
     let mut run = run();
     receive(&mut run, Some(json!({"state": [1]})), &mut Vec::new());
-    let call = |is_list| serde_json::from_str::<Value>(&run.call("acme", 3, is_list).body).unwrap();
+    let call =
+        |is_joint| serde_json::from_str::<Value>(&run.call("acme", 3, is_joint).body).unwrap();
     let expected = json!({
         "id": "event_2", "namespace": "acme", "topic": "cart:7", "attempt": 1, "time": 1_003,
         "state": [1], "version": 6, "type": "event", "event": "add",
@@ -100,10 +112,10 @@ fn follower_receives_the_previous_state_and_version() {
     assert_eq!(call(false), expected);
     let event = |id| json!({"id": id, "attempt": 1, "type": "event", "event": "add"});
     let events = ["event_2", "event_3", "event_4"].map(event);
-    let list = call(true);
-    assert_eq!(list["type"], "probe");
+    let joint = call(true);
+    assert_eq!(joint["type"], "probe");
     assert_eq!(
-        list["run"],
+        joint["run"],
         json!({"topic": "cart:7", "state": [1], "version": 6, "events": events})
     );
 }

@@ -17,6 +17,7 @@ from django.core.signals import got_request_exception
 from django.db import connections, transaction
 from django.http import HttpRequest, HttpResponse
 
+from .._runs import encode_answer
 from .._tenant import in_tenant
 from .._trace import in_trace
 from ..errors import SettingError, WaxwingError
@@ -96,9 +97,10 @@ def handler(
                 try:
                     # A failed event undoes only its own writes. A class has its own savepoint.
                     with _atomic([] if aliases and has_class(it) else aliases):
-                        run.add(answer(it))
+                        encoded = encode_answer(answer(it))
                 except Exception as error:
-                    run.add(report(it, error, http_request))
+                    encoded = encode_answer(report(it, error, http_request))
+                run.keep(encoded)
             return _respond(request, answers)
 
     non_atomic = _AllAliases(getattr(function, "_non_atomic_requests", ()))
