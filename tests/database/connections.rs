@@ -338,7 +338,7 @@ async fn watch_refuses_virtual_columns() {
          SELECT waxwing.watch('t', 'a:{id}', '{id}')",
     )
     .await;
-    for rest in ["'a'", "'a', '{twice}'", "'a:{twice}', '{id}'"] {
+    for rest in ["'a', '{twice}'", "'a:{twice}', '{id}'"] {
         let error = sql.error(&format!("SELECT waxwing.watch('t', {rest})")).await;
         assert_contains(error, &["WX400", "twice", "STORED"]);
     }

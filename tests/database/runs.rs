@@ -208,10 +208,12 @@ async fn page_learns_that_its_follower_may_have_run() {
     // Only `e` is no follower.
     sql.run("UPDATE waxwing.jobs SET expires = now(); SELECT waxwing._sweep()").await;
     assert_eq!(sql.column(failures).await, ["busy"]);
+    sql.run("SELECT waxwing._store('{4}', '{NULL}', '{unseen}', '{NULL}'), waxwing._sweep()").await;
+    assert_eq!(sql.column(failures).await, ["busy", "busy"]);
     let unsent = "SELECT waxwing._store(ARRAY[id], ARRAY[ticket], '{unsent}', '{refused}')
         FROM waxwing.jobs WHERE status = 'running'";
     sql.run(&format!("{unsent}; {TAKE}; {unsent}")).await;
-    assert_eq!(sql.column(failures).await, ["busy", "down", "failed"]);
+    assert_eq!(sql.column(failures).await, ["busy", "busy", "down", "failed"]);
 }
 
 #[tokio::test]

@@ -207,6 +207,24 @@ async fn answer_commits_completely_or_not_at_all() {
 }
 
 #[tokio::test]
+async fn event_waits_for_upkeep_of_the_table() {
+    let app = App::start().await;
+    let upkeep = app.postgres.connect().await;
+    upkeep.run("BEGIN; LOCK waxwing.jobs").await;
+    let (status, error) = post(&app.node, "game:1", json!({"event": "refused"})).await;
+    assert_eq!((status, &error["error"]["code"]), (503, &json!("database_busy")));
+    let ends = async {
+        let waits = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'
+            AND query LIKE '%store_events%' AND clock_timestamp() - query_start > '500 ms'";
+        app.sql.until(waits, "1").await;
+        upkeep.run("COMMIT").await;
+    };
+    let ((status, _), ()) = tokio::join!(post(&app.node, "game:1", json!({"event": "kept"})), ends);
+    assert_eq!(status, 200);
+    until_state(&app.sql, "game:1", json!(["kept"])).await;
+}
+
+#[tokio::test]
 async fn timers_fire_unless_replaced_or_cancelled() {
     let app = App::start().await;
     let effects = [timer("moved", "1h"), timer("cancelled", "1h"), timer("kept", 3_600)];

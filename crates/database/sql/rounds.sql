@@ -113,6 +113,7 @@ END $$;
 -- | done     | perhaps JSON    | the job is done, with this result and no effects  |
 -- | answer   | the answer      | for an event, see `_end_events`                   |
 -- | event    | the same        | left to `_store_runs`, like `follower`            |
+-- | unseen   |                 | the handler has not received this follower        |
 -- | again    |                 | no attempt; the event's answer is discarded       |
 -- | error    | the reason      | a failed attempt                                  |
 -- | oversize | the reason      | a failed attempt; a page learns the cause         |
@@ -133,8 +134,14 @@ BEGIN
   IF 'done' = ANY (outcomes) THEN
     done := waxwing._store_done(ROW('{%}', NULL, true), (ids, tickets, outcomes, details));
   END IF;
+  IF 'unseen' = ANY (outcomes) THEN
+    UPDATE waxwing.jobs SET ready_since = NULL WHERE id = ANY (array(
+      SELECT id FROM waxwing.jobs WHERE status || '' = 'ready' AND reply IS NULL AND id = ANY (array(
+        SELECT r.id FROM unnest(ids, outcomes) r (id, outcome) WHERE r.outcome = 'unseen'))
+      FOR NO KEY UPDATE SKIP LOCKED));
+  END IF;
   FOR result IN SELECT * FROM unnest(ids, tickets, outcomes, details) r (id, ticket, outcome, detail)
-    WHERE r.outcome NOT IN ('done', 'event', 'follower')
+    WHERE r.outcome NOT IN ('done', 'event', 'follower', 'unseen')
   LOOP
     is_final := false;
     IF result.outcome = 'answer' THEN

@@ -29,13 +29,14 @@ SET LOCAL search_path = pg_catalog, pg_temp;
 CREATE SCHEMA IF NOT EXISTS waxwing;
 
 -- Transactions use these tables in any order, so no order of locks is safe. A try waits long only
--- for its first lock, and the next try begins with the table that was busy.
+-- for its first lock, and the next try begins with the table that was busy. A current schema needs
+-- only the first table.
 DO $$
 DECLARE
   tables text[] := array(SELECT name
     FROM unnest('{waxwing.jobs,waxwing.meta,waxwing.outbox}'::text[]) name
     WHERE to_regclass(name) IS NOT NULL
-      AND (name <> 'waxwing.outbox' OR to_regclass('waxwing.outbox_replies') IS NULL));
+      AND (name = 'waxwing.jobs' OR to_regclass('waxwing.outbox_replies') IS NULL));
   name text;
 BEGIN
   FOR try IN 1..40 LOOP
@@ -85,7 +86,14 @@ END $$;
 INSERT INTO waxwing.meta (version, lowest) VALUES (6, 4)
 ON CONFLICT (one) DO UPDATE SET version = 6, lowest = 4;
 -- The namespaces and templates of the app that has the default namespace.
-ALTER TABLE waxwing.meta ADD COLUMN IF NOT EXISTS app_namespaces text[] NOT NULL DEFAULT '{*}';
+DO $$
+BEGIN
+  IF NOT EXISTS (
+    SELECT FROM pg_attribute WHERE attrelid = 'waxwing.meta'::regclass AND attname = 'app_namespaces'
+  ) THEN
+    ALTER TABLE waxwing.meta ADD app_namespaces text[] NOT NULL DEFAULT '{*}';
+  END IF;
+END $$;
 
 CREATE TABLE IF NOT EXISTS waxwing.grants (role name PRIMARY KEY, namespaces text[] NOT NULL);
 

@@ -108,7 +108,7 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing._store_plain_events(
   namespaces text[], topics text[], bodies text[], sources text[], onces text[],
   replies_to text[], seconds float8[]
-) RETURNS bigint[] LANGUAGE plpgsql AS $$
+) RETURNS bigint[] LANGUAGE plpgsql SET lock_timeout = '200ms' AS $$
 DECLARE
   ids bigint[];
 BEGIN
@@ -172,15 +172,16 @@ CREATE OR REPLACE FUNCTION waxwing._store_events(
   error_hint text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
-SET plan_cache_mode = force_generic_plan SET enable_sort = off SET lock_timeout = '200ms' AS $$
+SET plan_cache_mode = force_generic_plan SET enable_sort = off SET lock_timeout = '3s' AS $$
 DECLARE
+  row_wait text := '200ms';
   job waxwing.jobs;
   ids bigint[];
 BEGIN
   BEGIN
     ids := waxwing._store_plain_events(namespaces, topics, bodies, sources, onces, replies_to, seconds);
   EXCEPTION WHEN OTHERS THEN
-    PERFORM set_config('lock_timeout', '2ms', true) WHERE SQLSTATE = '55P03';
+    row_wait := CASE SQLSTATE WHEN '55P03' THEN '2ms' ELSE row_wait END;
   END;
   IF ids IS NOT NULL THEN
     IF notifies THEN
@@ -193,6 +194,9 @@ BEGIN
     END LOOP;
     RETURN;
   END IF;
+  -- The events wait for the upkeep of the table, but not for the `once` of one of them.
+  LOCK waxwing.jobs IN ROW EXCLUSIVE MODE;
+  PERFORM set_config('lock_timeout', row_wait, true);
   FOR i IN 1..cardinality(topics) LOOP
     BEGIN
       IF sources[i] = 'page' AND EXISTS (

@@ -45,6 +45,7 @@ pub(crate) enum Outcome {
     Answer(String),
     Run(Answers),
     Again,
+    Unseen,
     Error(String),
     Oversize(String),
     Crashed(String),
@@ -94,6 +95,7 @@ impl Outcome {
             Self::Answer(answer) => ("answer", Some(answer)),
             Self::Run(_) => ("event", None),
             Self::Again => ("again", None),
+            Self::Unseen => ("unseen", None),
             Self::Error(reason) => ("error", Some(reason)),
             Self::Oversize(reason) => ("oversize", Some(reason)),
             Self::Unsent(reason) => ("unsent", Some(reason)),
@@ -115,7 +117,9 @@ impl Outcome {
                 _ => "error",
             },
             Self::Error(_) | Self::Oversize(_) | Self::Crashed(_) | Self::Again => "error",
-            Self::Unsent(_) | Self::Down(_) | Self::Unclear(_) | Self::Running => "handler_down",
+            Self::Unsent(_) | Self::Down(_) | Self::Unclear(_) | Self::Unseen | Self::Running => {
+                "handler_down"
+            }
         }
     }
 }

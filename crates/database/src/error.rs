@@ -42,8 +42,8 @@ impl DatabaseError {
         Self::new("database_schema", "the database has no current schema waxwing", MIGRATE)
     }
 
-    /// Makes a lock timeout an error of the database. A worker takes a `conflict` as final.
-    pub fn for_worker(self) -> Self {
+    /// Makes a lock timeout an error of the database. Workers and senders take a `conflict` as final.
+    pub fn with_lock_as_busy(self) -> Self {
         if self.message == LOCKED { Self { code: "database_busy", ..self } } else { self }
     }
 

@@ -175,7 +175,7 @@ impl Dispatcher {
         waits: bool,
     ) -> Result<SentEvent, DatabaseError> {
         let sent = self.send(namespace, topic, request.to_owned(), Source::Request, waits);
-        let (event, reply) = sent.await?;
+        let (event, reply) = sent.await.map_err(DatabaseError::with_lock_as_busy)?;
         let answer = reply.and_then(|reply| reply.answer).map(|answer| answer.get().to_owned());
         Ok(SentEvent { reply: answer.or(event.reply), ..event })
     }

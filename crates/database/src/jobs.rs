@@ -227,18 +227,17 @@ impl Rounds {
                 (self.outages.entry(name.clone()).or_default(), self.shared.deps.clock.now());
             outage.health.failed(now);
             outage.has_proxy |=
-                matches!(results.last(), Some((_, Outcome::Unclear(_) | Outcome::Down(_))));
+                results.iter().any(|(_, it)| matches!(it, Outcome::Unclear(_) | Outcome::Down(_)));
             (outage.reason, outage.last_failure) = (reason, now);
         } else {
             self.outages.remove(&name);
         }
         for (ticket, outcome) in results {
             let answers = if let Outcome::Run(answers) = &outcome { Some(answers) } else { None };
-            count_ended(
-                Some(&name.queue),
-                outcome.label(),
-                answers.map_or(1, |it| it.len() as u64),
-            );
+            if outcome != Outcome::Unseen {
+                let count = answers.map_or(1, |it| it.len() as u64);
+                count_ended(Some(&name.queue), outcome.label(), count);
+            }
             if let Some(open) = self.running.remove(&ticket)
                 && let Some(job) = answers.and_then(|it| it.next)
             {

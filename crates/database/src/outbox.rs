@@ -6,6 +6,8 @@
 //! - A row is deleted only when the cluster has confirmed its message. If history keeps the
 //!   message, a second node has it too, unless this node is alone.
 //! - A batch that was not deleted returns with the same rows, so its messages have the same keys.
+//! - A reply leaves only when the cluster has confirmed the messages of its batch. Links and nodes
+//!   keep no order between namespaces.
 //! - A row that can never be published is reported and deleted, so it blocks no other row.
 
 use std::collections::VecDeque;
@@ -105,14 +107,22 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
         bytes = if continues { bytes } else { 0 };
         continues
     });
-    let runs: Vec<_> = runs.collect();
+    let is_reply = |(namespace, message, _): &(Namespace, Message<'_>, _)| {
+        (namespace.as_str(), message.event) == ("_waxwing", "reply")
+    };
+    let (mut runs, mut confirmed): (Vec<_>, _) = (runs.enumerate().collect(), Vec::new());
+    runs.sort_by_key(|(_, run)| is_reply(&run[0]));
+    let first_reply = runs.partition_point(|(_, run)| !is_reply(&run[0]));
     // The time tells rows apart whose ids repeat after a restore of the database.
     let identities: Vec<&[u8]> = rows.iter().map(|row| row.get("identity")).collect();
     let key = OnceKey::of_outbox(&identities.concat());
     let router = &shared.deps.router;
     let followed =
         if is_relayed { router.history().stored_by_other_instance().await } else { None };
-    for (index, run) in runs.into_iter().enumerate() {
+    for (place, (index, run)) in runs.into_iter().enumerate() {
+        if place == first_reply {
+            confirmed = join_all(enqueued.drain(..).map(EnqueuedPublish::confirmed)).await;
+        }
         // After a pause of this process, another node may have published later changes.
         if !is_relayed && !shared.has_role() {
             return false;
@@ -145,7 +155,7 @@ async fn publish(shared: &Shared, rows: &[Row], is_relayed: bool) -> bool {
             ),
         }
     }
-    let confirmed = join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await;
+    confirmed.extend(join_all(enqueued.into_iter().map(EnqueuedPublish::confirmed)).await);
     if confirmed.iter().any(|published| published.copies == 1) {
         while !router.history().is_copied() {
             if !is_relayed && !shared.has_role() {

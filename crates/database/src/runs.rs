@@ -33,6 +33,7 @@ pub(crate) struct Event {
     pub(crate) attempt: i32,
     /// A JSON object with the other members of its call.
     pub(crate) payload: String,
+    pub(crate) is_of_page: bool,
     /// A page has given its event a reserved name. Many handlers publish under the name that they
     /// have received.
     pub(crate) has_reserved_name: bool,
@@ -92,6 +93,8 @@ pub(crate) struct Run {
     pub(crate) handled: usize,
     /// The handler may have run events whose answers are lost.
     has_lost_answers: bool,
+    /// The followers of pages that the run has left out.
+    skipped: Vec<i64>,
 }
 
 #[derive(Deserialize)]
@@ -196,6 +199,7 @@ impl Run {
             answers,
             handled: 0,
             has_lost_answers: false,
+            skipped: Vec::new(),
         }
     }
 
@@ -263,6 +267,7 @@ impl Run {
             Ok(answer) => vec![answer],
         };
         let (mut answers, mut failure, mut finding) = (Vec::new(), None, Finding::Nothing);
+        let seen = values.len();
         for (event, value) in self.events.iter().zip(values) {
             let Ok(members) = event.read(value).map_err(|it| failure = Some(it)) else { break };
             let takes_runs = is_joint || is_true(members.runs);
@@ -277,8 +282,8 @@ impl Run {
         if known < answers.len() {
             (failure, finding) = (None, Finding::JointCallFailed(last_job));
             answers.truncate(known);
-            self.has_lost_answers = true;
         }
+        self.has_lost_answers |= answers.len() + usize::from(failure.is_some()) < seen;
         self.add(answers);
         if let Some(failure) = failure {
             self.fail(failure, results);
@@ -295,7 +300,7 @@ impl Run {
             }
             // The database refuses it, so no later event may build on it.
             if answer.is_oversize() {
-                self.events.clear();
+                self.skip_events();
             }
             self.version = answer.versions.1;
             self.answers.push(answer);
@@ -310,7 +315,12 @@ impl Run {
         results.extend(self.hand_over());
         results.push((self.ticket.clone(), failure));
         self.handled += 1;
-        self.events.clear();
+        self.events.pop_front();
+        self.skip_events();
+    }
+
+    fn skip_events(&mut self) {
+        self.skipped.extend(self.events.drain(..).filter(|it| it.is_of_page).map(|it| it.job));
     }
 
     /// Returns the answers so far, if there are any. The next event takes the ticket over.
@@ -322,10 +332,12 @@ impl Run {
         Some(result)
     }
 
-    /// Returns the remaining answers. The events without one wait for another run.
-    pub(crate) fn end(mut self) -> Option<(Ticket, Outcome)> {
-        self.events.clear();
-        self.hand_over()
+    /// Adds the remaining results. The events without an answer wait for another run.
+    pub(crate) fn end(mut self, results: &mut Vec<(Ticket, Outcome)>) {
+        self.skip_events();
+        results.extend(self.hand_over());
+        let unseen = self.skipped.iter().filter(|_| !self.has_lost_answers);
+        results.extend(unseen.map(|&job| (Ticket { job, ..self.ticket.clone() }, Outcome::Unseen)));
     }
 }
 

@@ -233,7 +233,7 @@ impl Line {
             // Without the note, an idle node would not look for the jobs of this line.
             *self.next_note.lock() = now;
         }
-        let row = rows.map_err(DatabaseError::for_worker)?.pop();
+        let row = rows.map_err(DatabaseError::with_lock_as_busy)?.pop();
         let row = row.ok_or_else(DatabaseError::no_schema)?;
         count_results(work, &row);
         let queue: Option<String> = row.get("queue");

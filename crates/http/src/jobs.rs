@@ -176,7 +176,7 @@ async fn call_for_worker(
 ) -> Result<String, ApiError> {
     context.broker.recheck_auth(auth)?;
     let answer = call_in_namespace(context.database()?, auth, function, arguments).await;
-    Ok(answer.map_err(DatabaseError::for_worker)?)
+    Ok(answer.map_err(DatabaseError::with_lock_as_busy)?)
 }
 
 async fn call_in_namespace(

@@ -59,7 +59,9 @@ impl Results {
 
     /// Whether the waiting results may add messages or jobs. The database reports that for runs.
     pub(super) fn may_have_effects(&self) -> bool {
-        self.waiting.iter().any(|(_, it)| !matches!(it, Outcome::Done(_) | Outcome::Run(_)))
+        self.waiting
+            .iter()
+            .any(|(_, it)| !matches!(it, Outcome::Done(_) | Outcome::Run(_) | Outcome::Unseen))
     }
 
     /// Forgets the results that a round has stored. `refused` has the ticket and the first event of

@@ -80,6 +80,7 @@ pub(super) fn run_of(row: &Row, followers: &[Row]) -> Run {
         job: row.get("id"),
         attempt: row.get("attempt"),
         payload: row.get::<_, Json<'_>>("payload").0.to_owned(),
+        is_of_page: row.get("is_of_page"),
         has_reserved_name: row.get("is_of_page") && is_reserved(row.get("kind")),
     };
     let events: VecDeque<_> = [row].into_iter().chain(followers).map(event).collect();
@@ -136,7 +137,7 @@ pub(super) async fn drive(
                 continued.push(run);
             } else {
                 pace.note_end(&run, is_late);
-                results.extend(run.end());
+                run.end(&mut results);
             }
         }
         runs = continued;

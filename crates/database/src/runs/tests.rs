@@ -11,6 +11,7 @@ fn run() -> Run {
         job,
         attempt: 1,
         payload: r#"{"type":"event","event":"add"}"#.into(),
+        is_of_page: false,
         has_reserved_name: false,
     });
     Run::new(ticket, "cart:7".into(), 1_000, ("0".into(), 5), events.collect())
@@ -83,7 +84,7 @@ fn answers_become_the_results_of_their_case() {
         let (mut run, mut results) = (run(), Vec::new());
         let findings = answers.into_iter().map(|it| receive(&mut run, it, &mut results));
         let findings: Vec<_> = findings.collect();
-        results.extend(run.end());
+        run.end(&mut results);
         assert_eq!((&*shown(&results), findings.last()), (expected, Some(&last_finding)));
     }
 }
@@ -96,6 +97,22 @@ fn event_of_failed_joint_call_is_never_unsent() {
         run.receive(Err(first), true, &mut results);
         run.receive(Err(unsent()), false, &mut results);
         assert_eq!(results[0].1.columns().0, expected);
+    }
+}
+
+#[test]
+fn followers_of_pages_are_unseen_unless_they_have_run() {
+    let (failed, invalid) = (json!({"status": "failed", "error": "boom"}), json!({"effects": 1}));
+    for (answer, expected) in [
+        (json!({}), "1:5>5 | 2:unseen | 3:unseen | 4:unseen"),
+        (json!([{}, failed]), "1:5>5+2 | 2:error | 3:unseen | 4:unseen"),
+        (json!([{}, invalid, {}]), "1:5>5+2 | 2:error"),
+    ] {
+        let (mut run, mut results) = (run(), Vec::new());
+        run.events.iter_mut().for_each(|event| event.is_of_page = true);
+        receive(&mut run, Some(answer), &mut results);
+        run.end(&mut results);
+        assert_eq!(shown(&results), expected);
     }
 }
 
@@ -127,7 +144,7 @@ fn open_follower_takes_the_ticket_over() {
     receive(&mut run, Some(json!({"state": 1})), &mut results);
     results.extend(run.hand_over());
     receive(&mut run, Some(json!({"state": 2})), &mut results);
-    results.extend(run.end());
+    run.end(&mut results);
     assert_eq!(shown(&results), "1:5>6=1+2 | 2:6>7=2");
 }
 
@@ -141,7 +158,9 @@ fn refused_answers_are_divided_at_known_states() {
     ] {
         let mut run = run();
         receive(&mut run, Some(answers), &mut Vec::new());
-        let Some((ticket, Outcome::Run(answers))) = run.end() else { panic!("no answers") };
+        let mut results = Vec::new();
+        run.end(&mut results);
+        let Some((ticket, Outcome::Run(answers))) = results.pop() else { panic!("no answers") };
         let (results, until) = answers.divide(&ticket);
         assert_eq!((&*shown(&results), until), (expected, repeats_until));
     }
