@@ -19,6 +19,7 @@ BEGIN
     -- | reply       | the node must publish this reply        | grp (topic), payload |
     -- | effects     | runs may have added messages or jobs    |                      |
     -- | sweep_again | more jobs are due                       |                      |
+    -- | stored      | `_store_for_round` has stored an event  | id                   |
     -- | job         | a job has started                       | up to is_of_page     |
     -- | event       | an event has started                    | all                  |
     -- | follower    | an event may follow that of this ticket | see `_followers`     |
@@ -219,9 +220,19 @@ BEGIN
     EXIT WHEN slots <= 0;
     CONTINUE WHEN rooms[lanes[i]] <= 0;
     -- A lock would write to the disk in each idle round, and wait for the workers that pull.
-    CONTINUE WHEN NOT waxwing._may_have_ready(offers.namespaces[i], offers.queues[i])
-      OR NOT waxwing._is_dispatched(offers.namespaces[i], offers.queues[i]);
-    q := waxwing._lock_queue(offers.namespaces[i], offers.queues[i]);
+    q := NULL;
+    IF waxwing._is_state(offers.queues[i]) THEN
+      SELECT * INTO q FROM waxwing.queues
+      WHERE namespace = offers.namespaces[i] AND name = offers.queues[i] AND NOT paused AND (
+        SELECT true FROM waxwing.jobs WHERE namespace = offers.namespaces[i]
+          AND queue = offers.queues[i] AND status = 'ready' ORDER BY grp LIMIT 1)
+      FOR NO KEY UPDATE;
+    END IF;
+    IF q.name IS NULL THEN
+      CONTINUE WHEN NOT waxwing._may_have_ready(offers.namespaces[i], offers.queues[i])
+        OR NOT waxwing._is_dispatched(offers.namespaces[i], offers.queues[i]);
+      q := waxwing._lock_queue(offers.namespaces[i], offers.queues[i]);
+    END IF;
     CONTINUE WHEN q.pull;
     wanted := least(slots, offers.counts[i], rooms[lanes[i]]);
     IF waxwing._is_state(q.name) THEN
@@ -326,7 +337,13 @@ BEGIN
       WHERE r.outcome = 'running'
         AND r.ticket IS DISTINCT FROM (SELECT j.ticket FROM waxwing.jobs j WHERE j.id = r.id);
     END IF;
-  ELSE
+    -- One statement in place of all following ones. A bookmark would pass over dead index entries.
+    IF NOT sweeps AND coalesce((SELECT namespace FROM waxwing.bookmarks ORDER BY namespace LIMIT 1),
+      (SELECT namespace FROM waxwing.jobs WHERE status = 'ready' ORDER BY namespace LIMIT 1)) IS NULL
+    THEN
+      RETURN;
+    END IF;
+  ELSIF pg_current_xact_id_if_assigned() IS NULL THEN
     -- If a crash loses this commit, the jobs start again.
     setting := set_config('synchronous_commit', 'off', true);
   END IF;

@@ -199,7 +199,8 @@ CREATE OR REPLACE FUNCTION waxwing._store_runs(me text, results waxwing.results)
 RETURNS SETOF waxwing.round_row LANGUAGE plpgsql AS $$
 DECLARE
   -- Only the outbox reaches another instance.
-  returns_replies boolean := NOT EXISTS (SELECT FROM waxwing._unlinked(me));
+  returns_replies boolean := NOT EXISTS (SELECT FROM waxwing.nodes own, waxwing.nodes other
+    WHERE own.id = me AND waxwing._are_unlinked(own.tags, other.tags));
   first integer;
   last integer;
   run waxwing.results;

@@ -108,7 +108,7 @@ END $$;
 CREATE OR REPLACE FUNCTION waxwing._store_plain_events(
   namespaces text[], topics text[], bodies text[], sources text[], onces text[],
   replies_to text[], seconds float8[]
-) RETURNS bigint[] LANGUAGE plpgsql SET lock_timeout = '200ms' AS $$
+) RETURNS bigint[] LANGUAGE plpgsql AS $$
 DECLARE
   ids bigint[];
 BEGIN
@@ -148,6 +148,29 @@ BEGIN
   RETURN ids;
 END $$;
 
+-- Lets the dispatcher store its own events in the statement of a round. Returns no row if they need
+-- `_store_events`.
+CREATE OR REPLACE FUNCTION waxwing._store_for_round(
+  namespaces text[], topics text[], bodies text[], sources text[], onces text[],
+  replies_to text[], seconds float8[]
+) RETURNS SETOF waxwing.round_row LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_sort = off SET lock_timeout = '5ms' AS $$
+DECLARE
+  stored waxwing.round_row;
+  ids bigint[];
+  id bigint;
+BEGIN
+  ids := waxwing._store_plain_events(namespaces, topics, bodies, sources, onces, replies_to, seconds);
+  stored.type := 'stored';
+  FOREACH id IN ARRAY coalesce(ids, '{}') LOOP
+    stored.id := id;
+    RETURN NEXT stored;
+  END LOOP;
+EXCEPTION WHEN OTHERS THEN
+  RETURN;
+END $$;
+
 DROP FUNCTION IF EXISTS
   waxwing._store_events(text[], text[], text[], text[], text[], text[], float8[]);
 
@@ -179,6 +202,7 @@ DECLARE
   ids bigint[];
 BEGIN
   BEGIN
+    row_wait := set_config('lock_timeout', row_wait, true);
     ids := waxwing._store_plain_events(namespaces, topics, bodies, sources, onces, replies_to, seconds);
   EXCEPTION WHEN OTHERS THEN
     row_wait := CASE SQLSTATE WHEN '55P03' THEN '2ms' ELSE row_wait END;
@@ -195,6 +219,7 @@ BEGIN
     RETURN;
   END IF;
   -- The events wait for the upkeep of the table, but not for the `once` of one of them.
+  SET LOCAL lock_timeout = '3s';
   LOCK waxwing.jobs IN ROW EXCLUSIVE MODE;
   PERFORM set_config('lock_timeout', row_wait, true);
   FOR i IN 1..cardinality(topics) LOOP

@@ -30,7 +30,7 @@ use waxwing_runtime::supervise::Task;
 use crate::calls::Json;
 use crate::connection::Argument;
 use crate::dispatcher::Shared;
-use crate::jobs::lists;
+use crate::jobs::{RoundsHandle, lists};
 use crate::{DatabaseError, Dispatcher};
 
 /// Clients stop waiting after 10 s.
@@ -84,7 +84,7 @@ struct Unstored {
     _room: OwnedSemaphorePermit,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Stored {
     event: SentEvent,
     /// False if the event repeats the `once` of an earlier one.
@@ -106,6 +106,7 @@ pub(crate) struct Events {
     room: Arc<Semaphore>,
     /// Notified when this node has stored events.
     pub(crate) stored: Notify,
+    pub(crate) rounds: RoundsHandle,
     next_number: AtomicU64,
     waiters: Mutex<HashMap<u64, oneshot::Sender<Reply>>>,
 }
@@ -126,6 +127,7 @@ impl Default for Events {
             to_store: to_store.into(),
             room: Arc::new(Semaphore::new(WAITING_BYTES_MAX)),
             stored: Notify::new(),
+            rounds: RoundsHandle::default(),
             next_number: AtomicU64::new(0),
             waiters: Mutex::default(),
         }
@@ -362,10 +364,18 @@ async fn store(shared: &Shared, batch: Vec<Unstored>) {
         (&seconds, Type::FLOAT8_ARRAY),
         (&notifies, Type::BOOL),
     ];
-    let rows = shared.database.rows(STORE, &arguments).await;
-    shared.events.stored.notify_one();
+    let plain = |(id, event): (i64, &Unstored)| {
+        Ok(Stored { event: SentEvent { id, reply: None }, will_reply: event.reply_to.is_some() })
+    };
+    let mut results: Result<Vec<_>, _> = (shared.events.rounds.store(&arguments[..7]).await)
+        .map(|ids| ids.into_iter().zip(&batch).map(plain).collect());
+    if results.as_ref().is_ok_and(Vec::is_empty) {
+        let rows = shared.database.rows(STORE, &arguments).await;
+        shared.events.stored.notify_one();
+        results = rows.map(|rows| rows.iter().map(read).collect());
+    }
     for (at, event) in batch.into_iter().enumerate() {
-        let stored = rows.as_ref().map_err(Clone::clone).and_then(|rows| read(&rows[at]));
+        let stored = results.as_ref().map_err(Clone::clone).and_then(|all| all[at].clone());
         let _ = event.stored.send(stored);
     }
 }

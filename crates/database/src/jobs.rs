@@ -11,8 +11,8 @@ mod results;
 mod topics;
 
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -56,6 +56,9 @@ const POLL_AFTER_WORK: Duration = Duration::from_millis(16);
 const ROUND: &str = "SELECT * FROM waxwing._run_round(me => $1, node_version => $2,
     results => ($3, $4::uuid[], $5, $6), sweeps => $7, offers => ($8, $9, $10, $11),
     lists_after => ($12, $13), lanes => $14, rooms => $15, followers => $16)";
+/// Precedes `ROUND` if the round has new events.
+const WITH_EVENTS: &str =
+    "SELECT * FROM waxwing._store_for_round($17, $18, $19, $20, $21, $22, $23) UNION ALL ";
 const NO_STATE: &str = "no rule gives this topic a state and a handler; set state = true in its \
                         rule in waxwing.app.toml; without that file: waxwing namespace rule --state";
 
@@ -84,6 +87,7 @@ struct RoundRows {
     revoked: HashSet<String>,
     replies: Vec<Row>,
     has_effects: bool,
+    stored: Vec<i64>,
     sweeps_again: bool,
     /// The jobs or events of one queue follow each other.
     started: Vec<Row>,
@@ -104,6 +108,7 @@ impl RoundRows {
                     round.revoked.insert(row.get("ticket"));
                 }
                 "refused" => round.refused.push(row),
+                "stored" => round.stored.push(row.get("id")),
                 "reply" => round.replies.push(row),
                 "effects" => round.has_effects = true,
                 "follower" => round.followers.entry(row.get("ticket")).or_default().push(row),
@@ -163,9 +168,33 @@ struct Rounds {
     next_extension: Time,
 }
 
+/// Lets another task run a round, between those of `run`.
+#[derive(Debug, Default)]
+pub(crate) struct RoundsHandle(Mutex<Weak<tokio::sync::Mutex<Rounds>>>);
+
+impl RoundsHandle {
+    /// Stores new events and starts them in one statement, which saves a lone event a round trip.
+    /// Returns their ids, or none if they are not stored.
+    pub(crate) async fn store(&self, events: &[Argument<'_>]) -> Result<Vec<i64>, DatabaseError> {
+        let rounds = self.0.lock().upgrade().and_then(|it| it.try_lock_owned().ok());
+        let Some(mut rounds) = rounds.filter(|it| it.shared.dispatches()) else {
+            return Ok(Vec::new());
+        };
+        rounds.shared.wake();
+        let round = rounds.round(events).await;
+        if !matches!(round, Ok((false, _))) {
+            rounds.shared.events.stored.notify_one();
+        }
+        match round {
+            Err(error) if error.is_refusal() => Ok(Vec::new()),
+            round => round.map(|(_, stored)| stored),
+        }
+    }
+}
+
 pub(crate) async fn run(shared: Arc<Shared>) {
     let (ended, mut ends) = mpsc::channel(CALLS_MAX);
-    let mut rounds = Rounds {
+    let rounds = Rounds {
         shared: shared.clone(),
         ended,
         running: HashMap::new(),
@@ -179,8 +208,11 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         next_sweep: Time::ZERO,
         next_extension: Time::ZERO,
     };
+    let locked = Arc::new(tokio::sync::Mutex::new(rounds));
+    *shared.events.rounds.0.lock() = Arc::downgrade(&locked);
     let (clock, mut pause) = (shared.deps.clock, POLL_MIN);
     loop {
+        let mut rounds = locked.lock().await;
         while let Ok(ended) = ends.try_recv() {
             rounds.note_end(ended);
         }
@@ -188,7 +220,8 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         let checks_queues = !rounds.listed.is_empty() && clock.now() >= rounds.next_extension;
         if shared.dispatches() && (checks_queues || !shared.is_idle()) || rounds.open() > 0 {
             let began = clock.now();
-            let Some(has_more) = shared.note("jobs", rounds.round().await) else {
+            let Some((has_more, _)) = shared.note("jobs", rounds.round(&[]).await) else {
+                drop(rounds);
                 sleep(RETRY_PAUSE).await;
                 continue;
             };
@@ -198,9 +231,10 @@ pub(crate) async fn run(shared: Arc<Shared>) {
             // An old transaction makes rounds slow. Polls then take half of the time at most.
             pause = pause.max(clock.now().since(began));
         }
+        drop(rounds);
         pause = tokio::select! {
             Some(ended) = ends.recv() => {
-                rounds.note_end(ended);
+                locked.lock().await.note_end(ended);
                 POLL_AFTER_WORK
             }
             () = shared.events.stored.notified() => {
@@ -300,8 +334,8 @@ impl Rounds {
         (lanes.collect(), rooms)
     }
 
-    /// Returns whether the next round should follow at once.
-    async fn round(&mut self) -> Result<bool, DatabaseError> {
+    /// Returns whether the next round should follow at once, and the ids of the new `events`.
+    async fn round(&mut self, events: &[Argument<'_>]) -> Result<(bool, Vec<i64>), DatabaseError> {
         let (now, dispatches) = (self.shared.deps.clock.now(), self.shared.dispatches());
         let slots = if dispatches {
             CALLS_MAX.saturating_sub(self.running.len() + self.results.postponed())
@@ -313,9 +347,9 @@ impl Rounds {
         if extends {
             self.results.retry_postponed();
         }
-        let mut round = self.call(&offers, slots, sweeps, extends).await?;
+        let mut round = self.call(&offers, slots, sweeps, extends, events).await?;
         self.settle(&mut round);
-        let RoundRows { revoked, sweeps_again, started, followers, listed, .. } = round;
+        let RoundRows { revoked, sweeps_again, started, followers, listed, stored, .. } = round;
         if extends {
             self.next_extension = now + EXTEND_INTERVAL;
             self.running.retain(|ticket, _| !revoked.contains(&ticket.text));
@@ -347,7 +381,7 @@ impl Rounds {
         self.cursor = listed.get(LISTED_MAX - 1).cloned().unwrap_or_default();
         self.listed = listed;
         self.shared.calls.store(self.open() as u64, Ordering::Relaxed);
-        Ok(has_more)
+        Ok((has_more, stored))
     }
 
     /// Acts on what the round has done with the results.
@@ -377,6 +411,7 @@ impl Rounds {
         slots: usize,
         sweeps: bool,
         extends: bool,
+        events: &[Argument<'_>],
     ) -> Result<RoundRows, DatabaseError> {
         let (ids, tickets, outcomes, details) =
             self.results.columns(self.running.keys().filter(|_| extends));
@@ -405,7 +440,9 @@ impl Rounds {
             (&rooms, Type::INT4_ARRAY),
             (&followers, Type::INT4_ARRAY),
         ];
-        self.shared.database.rows(ROUND, &arguments).await.map(RoundRows::of)
+        let sql = [if events.is_empty() { "" } else { WITH_EVENTS }, ROUND].concat();
+        let arguments = [&arguments, events].concat();
+        self.shared.database.rows(&sql, &arguments).await.map(RoundRows::of)
     }
 
     /// Sends the calls for some jobs of one queue.
