@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 use waxwing_base::types::{Namespace, Time};
@@ -42,6 +42,10 @@ const WAITING_MAX: usize = 10_000;
 const WAITING_BYTES_MAX: usize = 64 << 20;
 /// Each event is a subtransaction, and PostgreSQL gets slower with more than 64 of them.
 const BATCH_MAX: usize = 60;
+/// After a batch for this many topics, a pause lets the next one grow. Half of a small batch's cost
+/// is fixed.
+const BUSY_TOPICS: usize = 3;
+const BUSY_PAUSE: Duration = Duration::from_millis(5);
 const STORE: &str = "SELECT * FROM waxwing._store_events($1, $2, $3, $4, $5, $6, $7, $8)";
 const OVERSIZE: &str = "the event has changed nothing, because the new state or an effect exceeds \
                         256 KiB; store less, and run `waxwing state show` for the details";
@@ -326,7 +330,11 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let storing = async {
         let (mut to_store, mut batch) = (shared.events.to_store.lock().await, Vec::new());
         while to_store.recv_many(&mut batch, BATCH_MAX).await > 0 {
+            let topics = batch.chunk_by(|one, next| one.topic == next.topic).count();
             store(&shared, std::mem::take(&mut batch)).await;
+            if topics >= BUSY_TOPICS && to_store.len() < BATCH_MAX / 2 {
+                sleep(BUSY_PAUSE).await;
+            }
         }
     };
     tokio::select! {

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 use waxwing_base::types::{Namespace, Time};
@@ -50,6 +50,9 @@ const EXTEND_INTERVAL: Duration = Duration::from_secs(2);
 const SWEEP_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The node forgets the health and the pace of a queue's handler after this time without news.
 const OUTAGE_TIME: Duration = Duration::from_secs(60);
+/// After a round has started this many calls, the next one waits for most of their results.
+const GATHERED_MIN: usize = 8;
+const GATHER_TIME_MAX: Duration = Duration::from_millis(10);
 /// The first pause after this node's own work. Only a notification means that further commits may
 /// follow without one.
 const POLL_AFTER_WORK: Duration = Duration::from_millis(16);
@@ -164,6 +167,8 @@ struct Rounds {
     cursor: QueueName,
     /// The queues that have last started jobs, the latest at the end.
     recent: VecDeque<QueueName>,
+    /// The number of calls that the last round has started, and its duration.
+    last_round: (usize, Duration),
     next_sweep: Time,
     next_extension: Time,
 }
@@ -205,6 +210,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         listed: Vec::new(),
         cursor: QueueName::default(),
         recent: VecDeque::new(),
+        last_round: (0, Duration::ZERO),
         next_sweep: Time::ZERO,
         next_extension: Time::ZERO,
     };
@@ -213,9 +219,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
     let (clock, mut pause) = (shared.deps.clock, POLL_MIN);
     loop {
         let mut rounds = locked.lock().await;
-        while let Ok(ended) = ends.try_recv() {
-            rounds.note_end(ended);
-        }
+        rounds.gather(&mut ends).await;
         // An idle node still checks whether its listed queues have jobs and lack a handler.
         let checks_queues = !rounds.listed.is_empty() && clock.now() >= rounds.next_extension;
         if shared.dispatches() && (checks_queues || !shared.is_idle()) || rounds.open() > 0 {
@@ -253,6 +257,25 @@ pub(crate) async fn run(shared: Arc<Shared>) {
 impl Rounds {
     fn open(&self) -> usize {
         self.running.len() + self.results.waiting() + self.results.postponed()
+    }
+
+    /// Takes the ended requests. Half of a small round's cost is fixed, so a busy node waits for
+    /// more of them, up to twice as long as its last round.
+    async fn gather(&mut self, ends: &mut mpsc::Receiver<Ended>) {
+        let (started, time) = self.last_round;
+        if started >= GATHERED_MIN {
+            let most = async {
+                while self.running.len() > started / 4
+                    && let Some(ended) = ends.recv().await
+                {
+                    self.note_end(ended);
+                }
+            };
+            _ = timeout(GATHER_TIME_MAX.min(2 * time), most).await;
+        }
+        while let Ok(ended) = ends.try_recv() {
+            self.note_end(ended);
+        }
     }
 
     fn note_end(&mut self, Ended { name, outage, results }: Ended) {
@@ -350,6 +373,7 @@ impl Rounds {
         let mut round = self.call(&offers, slots, sweeps, extends, events).await?;
         self.settle(&mut round);
         let RoundRows { revoked, sweeps_again, started, followers, listed, stored, .. } = round;
+        self.last_round = (started.len(), self.shared.deps.clock.now().since(now));
         if extends {
             self.next_extension = now + EXTEND_INTERVAL;
             self.running.retain(|ticket, _| !revoked.contains(&ticket.text));
