@@ -11,12 +11,11 @@ import { SYSTEMS } from './systems.mjs';
 
 const WARM_UP_SAMPLES = 5;
 
-/** Enqueues jobs, and leaves the database with fresh statistics and no pages to write. */
+/** Enqueues jobs, and leaves the database with no pages to write. */
 async function fill(system, { url, jobs }) {
   await system.fill(jobs);
   const client = new pg.Client(url);
   await client.connect();
-  await client.query('ANALYZE');
   await client.query('CHECKPOINT');
   await client.end();
 }
@@ -109,17 +108,18 @@ async function waiting(system, options) {
 /** Each sender waits for a reply before its next event. Returns the rate and the times. */
 async function replies(system, { senders, groups = 1, seconds, pauses }) {
   const stop = await system.work(() => {});
-  const all = (send) => Promise.all(Array.from({ length: senders }, (_, at) => send(at % groups)));
-  for (let sample = 0; sample < WARM_UP_SAMPLES; sample += 1) await all(system.send);
+  const sends = await Array.fromAsync({ length: senders }, (_, at) => system.sender(at % groups));
+  const all = (use) => Promise.all(sends.map(use));
+  for (let sample = 0; sample < WARM_UP_SAMPLES; sample += 1) await all((send) => send());
   const milliseconds = [];
   const began = performance.now();
   const passed = () => (performance.now() - began) / 1000;
-  await all(async (topic) => {
+  await all(async (send) => {
     // Percentiles need two samples.
     while (passed() < seconds || milliseconds.length < 2) {
       if (pauses) await sleep(10 + 20 * Math.random());
       const sent = performance.now();
-      await system.send(topic);
+      await send();
       milliseconds.push(performance.now() - sent);
     }
   });

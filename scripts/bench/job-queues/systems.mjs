@@ -1,18 +1,20 @@
 // The job queues that run.mjs measures. Most run 32 empty jobs at a time. Their functions are:
 //
-//   add()        enqueues one job; missing if a worker polls, because its interval decides the time
-//   fill(count)  enqueues many jobs
-//   work(ran)    calls ran() for each job, and returns a function that stops the work
-//   send(topic)  sends an event and waits for its reply; only for topics with state
+//   add()          enqueues one job; missing if a worker polls, because its interval decides the time
+//   fill(count)    enqueues many jobs
+//   work(ran)      calls ran() for each job, and returns a function that stops the work
+//   sender(topic)  returns a function that sends an event and waits for its reply; only for state
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { Agent, createServer, request as httpRequest } from 'node:http';
 import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import pg from 'pg';
 
 const SLOTS = 32;
+const CLIENT = '../../../clients/typescript/dist/esm/index.js';
 
 async function inThousands(count, job, addAll) {
   for (let left = count; left > 0; left -= 1000) {
@@ -130,12 +132,50 @@ async function waxwingHandler(options, calls) {
   };
 }
 
+/** Like `serve`, with the npm package, which takes a run of events in one call. */
+async function serveWithPackage(options, answer) {
+  const { expressHandler } = await import(CLIENT);
+  const server = createServer(expressHandler(options.secret, answer));
+  await once(server.listen(options.port, '127.0.0.1'), 'listening');
+}
+
+function post(options, path, body) {
+  const headers = { authorization: `Bearer ${options.key}`, 'content-type': 'application/json' };
+  const settings = { method: 'POST', headers, agent: new Agent({ keepAlive: true }) };
+  const text = JSON.stringify(body);
+  return async () => {
+    const request = httpRequest(`http://${options.http}${path}`, settings);
+    const [response] = await once(request.end(text), 'response');
+    const answer = await json(response);
+    if (response.statusCode >= 300) throw new Error(`${path} fails: ${JSON.stringify(answer)}`);
+    return answer;
+  };
+}
+
+/** Joins a topic. Returns a function that pushes an event, and returns its reply. */
+async function openPage({ web, token }, topic, event, receive = () => {}) {
+  const socket = new WebSocket(`ws://${web}/socket/websocket?vsn=2.0.0&token=${token}`);
+  let arrive;
+  socket.onmessage = ({ data }) => {
+    const [, , , name, payload] = JSON.parse(data);
+    (name === 'phx_reply' ? arrive : receive)(payload, name);
+  };
+  const push = (name, payload) => {
+    socket.send(JSON.stringify(['1', '1', topic, name, payload]));
+    return new Promise((resolve) => (arrive = resolve));
+  };
+  await once(socket, 'open');
+  const joined = await push('phx_join', { watch: 'none' });
+  if (joined.status !== 'ok') throw new Error(`a join fails: ${JSON.stringify(joined)}`);
+  return () => push(event, {});
+}
+
 /** Topics whose state counts their events. Each event stands for a job. */
-async function waxwingState(options) {
+async function waxwingState(options, start = serve) {
   const { pool, set } = await waxwingQueue(options, { paused: true }, '_state:bench');
-  const counts = new Map();
+  const [counts, replied] = [new Map(), new Set()];
   let listener;
-  await serve(options, ({ topic, state }) => {
+  await start(options, ({ topic, state }) => {
     const count = (counts.get(topic) ?? 0) + 1;
     if ((state?.count ?? 0) + 1 !== count) throw new Error(`${topic} skips or repeats an event`);
     counts.set(topic, count);
@@ -144,8 +184,6 @@ async function waxwingState(options) {
   });
   const insert = `SELECT count(waxwing.send('bench:' || n % $2, 'add'))
     FROM generate_series(1, $1::integer) n`;
-  const headers = { authorization: `Bearer ${options.key}`, 'content-type': 'application/json' };
-  const post = { method: 'POST', headers, agent: new Agent({ keepAlive: true }) };
   return {
     fill: (count) => pool.query(insert, [count, options.groups ?? 1]),
     async work(ran) {
@@ -153,13 +191,77 @@ async function waxwingState(options) {
       await set({ paused: false });
       return () => set({ paused: true });
     },
-    async send(topic) {
-      const request = httpRequest(`http://${options.http}/v1/topics/bench:${topic}/events`, post);
-      const [response] = await once(request.end('{"event":"add"}'), 'response');
-      const reply = await json(response);
-      if (reply.status !== 'ok' || reply.response.count !== reply.version) {
-        throw new Error(`an event has a wrong reply: ${JSON.stringify(reply)}`);
-      }
+    async sender(topic) {
+      const send = options.pages
+        ? await openPage(options, `bench:${topic}`, 'add')
+        : post(options, `/v1/topics/bench:${topic}/events`, { event: 'add' });
+      return async () => {
+        const reply = await send();
+        const isNew = replied.size < replied.add(`${topic} ${reply.response?.count}`).size;
+        if (reply.status !== 'ok' || !isNew) {
+          throw new Error(`an event has a wrong reply: ${JSON.stringify(reply)}`);
+        }
+      };
+    },
+  };
+}
+
+/** Calls `step` until the work stops. */
+function repeat(step) {
+  let isStopped = false;
+  const loop = (async () => {
+    while (!isStopped) await step();
+  })();
+  return () => {
+    isStopped = true;
+    return loop;
+  };
+}
+
+/** Its work is to enqueue lists of 1,000 jobs. */
+async function waxwingBatches(options) {
+  await waxwingQueue(options, { pull: true });
+  const jobs = Array.from({ length: 1000 }, () => ({ queue: 'bench', kind: 'empty' }));
+  const add = post(options, '/v1/batches', { jobs });
+  return { fill() {}, work: (ran) => repeat(async () => (await add(), jobs.forEach(() => ran()))) };
+}
+
+/** Its work is to delete the jobs that have been done for a day. */
+async function waxwingExpiry(options) {
+  const { pool, fill } = await waxwingQueue(options, { pull: true });
+  const oldest = 'SELECT coalesce(min(id), $1 + 1)::integer AS id FROM waxwing.jobs';
+  return {
+    fill,
+    async work(ran) {
+      await pool.query("UPDATE waxwing.jobs SET status = 'done'; SELECT waxwing._wake('jobs')");
+      let deleted = 0;
+      return repeat(async () => {
+        const { rows } = await pool.query(oldest, [options.jobs]);
+        for (; deleted < rows[0].id - 1; deleted += 1) ran();
+        await sleep(10);
+      });
+    },
+  };
+}
+
+/** Each message of `waxwing.publish` for one page stands for a job. */
+async function waxwingOutbox(options) {
+  const { pool } = await waxwingQueue(options, {});
+  const publish = `SELECT count(waxwing.publish('news', 'new', json_build_object('n', n)))
+    FROM generate_series(1, $1::integer) n`;
+  let listener;
+  let total;
+  await openPage(options, 'news', '', (_, name) => {
+    if (name !== 'new') throw new Error(`the page has received ${name}`);
+    listener();
+  });
+  return {
+    add: () => pool.query(publish, [1]),
+    fill: (count) => (total = count),
+    async work(ran) {
+      listener = ran;
+      if (total) await pool.query(publish, [total]);
+      return () => {};
     },
   };
 }
@@ -170,25 +272,17 @@ async function waxwingPull(options) {
   const finish = 'SELECT waxwing.finish(j, t) FROM unnest($1::bigint[], $2::uuid[]) r (j, t)';
   return {
     fill,
-    async work(ran) {
-      let isStopped = false;
-      const loop = (async () => {
-        while (!isStopped) {
-          const { rows } = await pool.query(take, [SLOTS]);
-          rows.forEach(() => ran());
-          await pool.query(finish, [rows.map((it) => it.id), rows.map((it) => it.ticket)]);
-        }
-      })();
-      return () => {
-        isStopped = true;
-        return loop;
-      };
-    },
+    work: (ran) =>
+      repeat(async () => {
+        const { rows } = await pool.query(take, [SLOTS]);
+        rows.forEach(() => ran());
+        await pool.query(finish, [rows.map((it) => it.id), rows.map((it) => it.ticket)]);
+      }),
   };
 }
 
 async function waxwingWorker(options, concurrency = SLOTS) {
-  const { Routes, work } = await import('../../../clients/typescript/dist/esm/index.js');
+  const { Routes, work } = await import(CLIENT);
   const { pool, fill } = await waxwingQueue(options, { pull: true, concurrency });
   delete process.env.WAXWING_APP;
   process.env.WAXWING_URL = `http://${options.http}`;
@@ -220,6 +314,10 @@ export const SYSTEMS = {
   calls: (options) => waxwingHandler(options, 1),
   lists: (options) => waxwingHandler(options, SLOTS),
   take: waxwingPull,
+  batches: waxwingBatches,
+  expiry: waxwingExpiry,
+  outbox: waxwingOutbox,
   events: waxwingState,
+  runs: (options) => waxwingState(options, serveWithPackage),
   'event-lists': waxwingState, // the rule allows the lists
 };

@@ -29,6 +29,9 @@ OURS = {
     "calls": "Waxwing, a call for each job",
     "lists": "Waxwing, lists of 32",
     "take": "Waxwing, `take` in SQL",
+    "batches": "Waxwing, enqueued in batches of 1,000",
+    "expiry": "Waxwing, deleted when they are old",
+    "outbox": "Waxwing, messages of `publish` in SQL, to a page",
 }
 SYSTEMS = {
     **OURS,
@@ -55,8 +58,16 @@ pattern = "bench:*"
 state = true
 handler = {{ url = "http://127.0.0.1:{port}/", secret_file = "secret", calls = {calls} }}
 """
+ISSUER = """
+[[issuer]]
+name = "bench"
+algorithm = "HS256"
+secret_file = "secret"
+audience = "waxwing"
+namespaces = ["default"]
+"""
 #: The systems of `bench state`, and the most calls in one request.
-STATE_CALLS = {"events": 1, "event-lists": 32}
+STATE_CALLS = {"events": 1, "runs": 1, "event-lists": 32}
 QUEUES = ("graphile-worker", "pg-boss", "bullmq")
 
 
@@ -70,9 +81,8 @@ def output(*command: object) -> str:
 def prepare(needs_redis: bool, queues: Sequence[str] = QUEUES) -> str:
     """Installs the npm packages. Returns the versions of the workers' software."""
     node = output("node", "--version") if shutil.which("node") else "v0.0"
-    least = [22, 18] if set(queues) - {"bullmq"} else [20, 0]
-    if [int(part) for part in node[1:].split(".")[:2]] < least:
-        raise Failed(f"this needs Node.js {least[0]}.{least[1]} or later; put one on the PATH")
+    if int(node[1:].split(".")[0]) < 26:
+        raise Failed("this needs Node.js 26 or later; put one on the PATH")
     if needs_redis and not shutil.which("redis-server"):
         raise Failed("BullMQ needs Redis: run `sudo apt install redis-server`")
     output("npm", "ci", "--no-audit", "--no-fund", "--prefer-offline")
@@ -85,9 +95,15 @@ def prepare(needs_redis: bool, queues: Sequence[str] = QUEUES) -> str:
     return ", ".join(versions)
 
 
+def build_client() -> None:
+    if not (CLIENT / "node_modules").exists():
+        output("npm", "--prefix", CLIENT, "ci", "--no-audit", "--no-fund")
+    output("npm", "--prefix", CLIENT, "run", "build")
+
+
 @contextmanager
 def waxwing(program: Path, url: str, rule: str) -> Iterator[dict[str, str]]:
-    """A node with this rule. Yields the handler's secret, the node's HTTP address and a key."""
+    """A node with this rule. Yields the handler's secret, its addresses, a key and a token."""
     secret = "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
     run(program, "database", "migrate", "--database", url)
     with temporary_nodes(1) as (node,):
@@ -95,10 +111,13 @@ def waxwing(program: Path, url: str, rule: str) -> Iterator[dict[str, str]]:
         secret_file.touch(0o600)
         secret_file.write_text(secret)
         node.key = run(program, "-q", "key", "create", "--file", access, "--admin").strip()
-        access.write_text(access.read_text() + rule)
-        node.start(program, "--access-file", access, "--database-url", url)
+        access.write_text(access.read_text() + rule + ISSUER)
+        web = f"127.0.0.1:{node.ports + 4}"
+        node.start(program, "--access-file", access, "--database-url", url, "--listen-web", web)
         node.wait_ready()
-        yield {"secret": secret, "http": node.http, "key": node.key}
+        claims = ["--issuer=bench", "--subscribe=*", "--expires=24h"]
+        token = node.run("-q", "token", "mint", "--sign-with", secret_file, *claims).strip()
+        yield {"secret": secret, "http": node.http, "key": node.key, "web": web, "token": token}
 
 
 def turn(program: Path, server: Postgres, system: str, **options: Any) -> Any:
@@ -160,6 +179,9 @@ def measure(
     A turn first times --samples single jobs on an idle queue, from the start of the enqueue to the
     handler. This includes the commit. It then works on --jobs waiting jobs for at most --seconds.
 
+    `batches`, `expiry` and `outbox` count jobs that are enqueued, jobs that are deleted, and
+    messages that reach a page.
+
     --jobs 1000000 compares the systems with a million waiting jobs. --transaction 600 begins each
     turn with a transaction that stays open, and runs --feed jobs a second for 600 seconds first.
 
@@ -183,9 +205,7 @@ def measure(
     queues = QUEUES if set(only) - workers.PARTS.keys() else ["bullmq"]
     versions = prepare("bullmq" in only or "supervised" in only, queues)
     if {*WORKERS, *workers.PARTS} & set(only):
-        if not (CLIENT / "node_modules").exists():
-            output("npm", "--prefix", CLIENT, "ci", "--no-audit", "--no-fund")
-        output("npm", "--prefix", CLIENT, "run", "build")
+        build_client()
     turns: dict[str, list[Any]] = {system: [] for system in only if system in SYSTEMS}
     with temporary_postgres() as server:
         progress(f"PostgreSQL {server.sql('SHOW server_version').split()[0]}, {versions}")

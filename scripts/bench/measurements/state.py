@@ -9,7 +9,7 @@ from typing import Any
 from nodes import Failed
 from postgres import temporary_postgres
 
-from measurements.jobs import prepare, turn
+from measurements.jobs import build_client, prepare, turn
 from measurements.report import Report, progress, shown
 
 #: A measurement, the one that it is compared with, and the lowest ratio that is the goal.
@@ -23,6 +23,7 @@ def backlogs(events: int, topics: int) -> Cases:
     serial, parallel = {"jobs": events // 10}, {"jobs": events, "groups": topics}
     return {
         "one": ("events of 1 topic", {"system": "events", **serial}),
+        "one-package": ("events of 1 topic, npm package", {"system": "runs", "jobs": events}),
         "graphile": ("graphile-worker, 1 job at a time", {"system": "graphile-serial", **serial}),
         "many": (f"events of {topics:,} topics", {"system": "events", **parallel}),
         "jobs": (f"jobs of {topics:,} groups", {"system": "calls", **parallel}),
@@ -36,12 +37,15 @@ def backlogs(events: int, topics: int) -> Cases:
 
 def replies(senders: int) -> Cases:
     """The same for measurements in which senders wait for replies."""
-    many = {"system": "events", "senders": senders}
+    one, many = {"system": "runs", "senders": 1}, {"system": "runs", "senders": senders}
+    pages = {**many, "pages": True}
     return {
-        "idle": ("1 sender with pauses", {"system": "events", "senders": 1, "pauses": True}),
-        "sender": ("1 sender", {"system": "events", "senders": 1}),
+        "idle": ("1 sender with pauses", {**one, "pauses": True}),
+        "sender": ("1 sender", one),
         "senders-one": (f"{senders:,} senders, 1 topic", many),
         "senders": (f"{senders:,} senders, a topic for each", {**many, "groups": senders}),
+        "pages-one": (f"{senders:,} pages, 1 topic", pages),
+        "pages": (f"{senders:,} pages, a topic for each", {**pages, "groups": senders}),
     }
 
 
@@ -98,13 +102,16 @@ def measure(
     time. One topic and graphile-worker get a tenth of them, and run one at a time. The second
     table compares these rates with the goals, which do not change the exit code.
 
-    In the third table, each sender posts an event over HTTP, and the next one after the reply.
+    In the third table, each sender posts an event over HTTP, or pushes it as a page, and sends the
+    next one after the reply. Their handler uses the npm package, which takes runs as lists.
 
-    This needs PostgreSQL and Node.js 26. It runs `npm ci` in scripts/bench/job-queues.
+    This needs PostgreSQL and Node.js 26. It runs `npm ci` in scripts/bench/job-queues, and builds
+    clients/typescript.
     """
     if events < 1000 or min(rounds, topics, senders, seconds) <= 0:
         raise Failed("give --events at least 1000, and other options more than 0")
     versions = prepare(needs_redis=False, queues=("graphile-worker",))
+    build_client()
     cases = backlogs(events, topics) | replies(senders)
     turns: dict[str, list[Any]] = {}
     with temporary_postgres() as server:

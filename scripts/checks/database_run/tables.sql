@@ -24,7 +24,7 @@ BEGIN
     INSERT INTO public.steps (job, queue, status) VALUES (OLD.id, OLD.queue, 'cancelled');
     RETURN NULL;
   -- A new `budget` only marks a job that has a batch or a progress.
-  ELSIF OLD.budget IS DISTINCT FROM NEW.budget
+  ELSIF TG_OP = 'UPDATE' AND OLD.budget IS DISTINCT FROM NEW.budget
     OR OLD.status = NEW.status AND NEW.status IN ('running', 'scheduled')
     AND OLD.ticket IS NOT DISTINCT FROM NEW.ticket
   THEN
