@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks topics with state: pages bid in auctions while nodes, handlers and PostgreSQL fail.
 
-Each fault meets runs of several events. If RELEASED_BIN names the program of the latest release, one
-node runs it, and is the dispatcher for a while before each fault.
+Each fault meets runs of several events. If RELEASED_BIN names the program of the latest release,
+one node runs it, and is the dispatcher for a while before each fault.
 
 Without --minutes, the run has a few short faults, and the checker must then find planted bugs.
 """
