@@ -1,7 +1,7 @@
 // Keeps what the user has entered through all patches. forms.ts decides when a draft ends.
 //
 // Invariant: between patches, only the field has the value. So a script of the page can change it.
-import { defaultOf, FIELDS, isBox, isField, isLiveField, isSame, keyed } from './fields.js';
+import { boundId, defaultOf, FIELDS, isBox, isField, isLiveField, isSame, keyed } from './fields.js';
 import { IGNORED, isHidden, rendered, renderedOf, rowOf, shown, signatureOf } from './fields.js';
 import { filesIn, recordOf, valueOf, write, type Field, type Value } from './fields.js';
 import { on, privateOf, rootOf } from './page.js';
@@ -28,6 +28,8 @@ export const KEEP_EVENT = 'waxwing:keep';
 export const TOUCHED = ['phx-has-focused', 'phx-has-submitted'] as const;
 /** LiveView patches a copy of an element that waits for a reply, and stores it under this name. */
 export const LOCK = 'data-phx-ref-lock';
+
+const FIXED_VALUE = 'input:is([type=checkbox], [type=radio], [type=submit], [type=reset])';
 
 export const drafts = new Map<Field, Draft>();
 /** Forms with edits that await a submit. Widgets, and values that the HTML repeats, have no draft. */
@@ -104,6 +106,11 @@ export function startDrafts(): void {
   on('html', (root, effects) => isPreview.set(root, effects.flat().includes(KEEP_EVENT)));
   on('html', (root) => ownAnswers.delete(root));
   on('element', (from, to) => {
+    // LiveView keeps the `value` of the focused input, also if that is no text but names a record.
+    if (from instanceof HTMLInputElement && from.matches(FIXED_VALUE) && to.matches(FIXED_VALUE)) {
+      const value = to.getAttribute('value');
+      if (value !== null && value !== from.getAttribute('value')) from.setAttribute('value', value);
+    }
     if (!isField(from) || !isField(to)) return;
     const value = renderedOf(to);
     // Only the first join shows that a script has filled a hidden input before this one started.
@@ -169,7 +176,7 @@ function save(container: Element): () => void {
     const draft = drafts.get(old);
     if (!draft && old !== focused) return [];
     const scroll = old instanceof HTMLTextAreaElement ? old.scrollTop : 0;
-    return { old, draft, value: valueOf(old), before: renderedOf(old), name: old.name, scroll };
+    return { old, draft, value: valueOf(old), before: renderedOf(old), name: old.name, id: boundId(old), scroll };
   });
   const formOfFocus = () => isField(focused) && focused.form && signatureOf(focused.form);
   const signature = formOfFocus();
@@ -183,7 +190,7 @@ function save(container: Element): () => void {
       signature === formOfFocus() || (answer?.hasNewState && isField(focused) && !rowOf(focused.name));
     const moves = saved.map((it) => {
       const { old } = it;
-      const isInUse = old === document.activeElement && old.name === it.name && !isBox(old);
+      const isInUse = old === document.activeElement && old.name === it.name && boundId(old) === it.id && !isBox(old);
       const field = fields.get(keys.get(old)!) ?? (isInUse && canStay ? old : undefined);
       drafts.delete(old);
       // The patch can turn the element into the field of another row.

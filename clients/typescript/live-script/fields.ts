@@ -35,6 +35,8 @@ export const hiddenIn = (form: Element) =>
 export const isId = (it: Field) => isHidden(it) && RECORD_ID.test(it.name.slice(rowOf(it.name)?.length));
 /** Whether the id names a stored record: it is empty, a number, or has survived a render. */
 export const isRecord = (id: unknown) => /^\d{0,12}$/.test(id as string) || survivors.has(id);
+/** The record that a field's own events name. */
+export const boundId = (field: Field) => field.getAttribute('phx-value-id');
 /** An input named `elements` hides the property. */
 export const elementsOf = (form: HTMLFormElement): Element[] =>
   [...Reflect.get(HTMLFormElement.prototype, 'elements', form)];
@@ -150,7 +152,7 @@ export function keyed<Kind extends Element>(container: Element, selector: string
     // The field of a row belongs to the row's record, whose number can change.
     const id = ids.get(placeOf(element));
     if (id !== undefined) traits[1] = name.replace(/-\d+-|\[\d+\]/g, '-');
-    traits.push(id ?? name, type === 'hidden', type === 'file', isBox(element) && element.value);
+    traits.push(id ?? name, type === 'hidden', type === 'file', isBox(element) && element.value, boundId(element));
     return { element, traits, id, form: forms.get(form) };
   });
   return (renamed?: Map<string | undefined, string>) => {

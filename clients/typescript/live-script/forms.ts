@@ -6,7 +6,7 @@ import { TOUCHED, unsaved, widgetClock, widgetEdits, type Draft } from './drafts
 import { elementsOf, IGNORED, RECORD_ID, renderedOf, shown, type Field, type Value } from './fields.js';
 import { FIELDS, isBox, isLiveField, isRecord, isSame, signatureOf, valueOf, write } from './fields.js';
 import { held, release } from './held.js';
-import { afterDiff, automatic, emit, ERROR_EVENT, on, onPhx, onRecovery, privateOf } from './page.js';
+import { afterDiff, automatic, emit, ERROR_EVENT, on, onPhx, privateOf, showError } from './page.js';
 import type { Answer, Payload } from './page.js';
 import { report } from './report.js';
 
@@ -50,7 +50,7 @@ export function startForms(): void {
     if (!(target instanceof HTMLFormElement) || !payload) return;
     if (['change', 'submit'].includes(eventType)) describe(target, payload, eventType === 'submit');
   });
-  onRecovery((copy, payload) => Object.assign(payload, { used: usedIn(copy) }));
+  on('recovery', (copy, payload) => Object.assign(payload, { used: usedIn(copy) }));
   on('push', (root, payload) => {
     collectDrafts(root);
     const values = new Map(draftsIn(root).map((it) => [it, valueOf(it.field)]));
@@ -58,7 +58,7 @@ export function startForms(): void {
     if (payload.type !== 'form') return;
     const fields = new URLSearchParams(payload.value as string);
     const source = sources.get(payload);
-    if (source?.isSubmit) emit('submit', source.form, fields);
+    if (source?.isSubmit) emit('submit', source.form, fields, payload);
     // Nodes read raw UTF-8, which has a third of the size.
     const escape = (text: string) => text.replace(/[%&+=]/g, encodeURIComponent);
     payload.value = [...fields].map((pair) => pair.map(escape).join('=')).join('&');
@@ -141,7 +141,7 @@ function onAnswer(root: HTMLElement, payload: Payload, answer: Answer, hasNewSta
     if (form) release(form);
     // The errors are in HTML that the form does not show.
     if (form && held.has(form) && source?.isSubmit && has(KEEP_EVENT) && !has(ERROR_EVENT)) {
-      dispatchEvent(new CustomEvent(`phx:${ERROR_EVENT}`, { detail: CHANGED }));
+      showError(CHANGED);
     }
   });
 }

@@ -10,16 +10,22 @@ import { startConfirm } from './confirm.js';
 import { startCsrf } from './csrf.js';
 import { startDialogs } from './dialogs.js';
 import { startDrafts } from './drafts.js';
+import { startFocus } from './focus.js';
 import { startForms } from './forms.js';
+import { startHistory } from './history.js';
 import { PageLiveSocket } from './live-socket.js';
+import { startNavigate } from './navigate.js';
 import { startNotices } from './notices.js';
 import { watchPatches } from './page.js';
 import { startPieces } from './pieces.js';
+import { startRecovery } from './recovery.js';
 import { report } from './report.js';
-import { startRestored } from './restored.js';
 import { startRoots } from './roots.js';
 import { startTimers } from './timers.js';
+import { startTyping } from './typing.js';
 import { startUploads } from './uploads.js';
+import { startViews } from './views.js';
+import { startWaiting } from './waiting.js';
 
 interface Options {
   /** The nodes' address for pages. */
@@ -42,7 +48,6 @@ declare global {
 const script = document.currentScript ?? document.querySelector('script[src*="/v1/live.js"]');
 
 async function start(): Promise<void> {
-  // A page may include the script twice.
   if (window.liveSocket) return;
   const { url = addressOfScript(), ...options } = window.waxwing ?? {};
   if (!url) {
@@ -54,8 +59,13 @@ async function start(): Promise<void> {
   // A dialog must be open before its field can get the focus back.
   startDialogs();
   startDrafts();
+  startFocus();
   startForms();
-  startRestored();
+  startRecovery();
+  startTyping();
+  startWaiting();
+  startNavigate();
+  startViews();
   startCsrf();
   startNotices();
   startTimers();
@@ -77,14 +87,16 @@ function addressOfScript(): string | undefined {
   return /^(https?:\/\/[^?#]+)\/v1\/live\.js(?:[?#]|$)/.exec(source)?.[1];
 }
 
-if (!window.liveSocket) startBoosts();
-// Later scripts of the page can still set `window.waxwing`, also deferred ones and modules.
-if (document.readyState === 'complete') {
-  void start();
-} else {
-  const once = new Promise((resolve) => {
+// A page may include the script twice.
+const STARTED = Symbol.for('waxwing.live');
+if (!(STARTED in window)) {
+  Object.assign(window, { [STARTED]: true });
+  startBoosts();
+  startHistory();
+  // Later scripts of the page can still set `window.waxwing`, also deferred ones and modules.
+  const loaded = new Promise((resolve) => {
     document.addEventListener('DOMContentLoaded', resolve);
     window.addEventListener('load', resolve);
   });
-  void once.then(start);
+  void (document.readyState === 'complete' ? start() : loaded.then(start));
 }

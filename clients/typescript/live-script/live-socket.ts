@@ -2,9 +2,16 @@
 import type { Channel } from 'phoenix';
 import { LiveSocket, type LiveSocketOptions } from 'phoenix_live_view';
 import { claimsOf } from '../src/browser/claims.js';
+import { openLink } from './address.js';
 import { isSameSelect } from './fields.js';
 import { holds } from './held.js';
+import { navigate } from './navigate.js';
+import { ROOT, type View } from './page.js';
 import { PageSocket } from './socket.js';
+import { holdsChange, isText } from './typing.js';
+import { adaptView } from './views.js';
+
+type Kind = 'push' | 'replace';
 
 export class PageLiveSocket extends LiveSocket {
   /** scripts/bundle.mjs makes each patch call these. */
@@ -27,6 +34,45 @@ export class PageLiveSocket extends LiveSocket {
    * link. That would lose the state, and the page too if the backend is away. Parts join again.
    */
   override reloadWithJitter(): void {}
+
+  /** LiveView would end all parts before a download too. `pagehide` tells when the page has gone. */
+  override unload(): void {}
+
+  override newRootView(element: Element): ReturnType<LiveSocket['newRootView']> {
+    const view = super.newRootView(element);
+    if (element.matches(ROOT)) adaptView(view as unknown as View);
+    return view;
+  }
+
+  /** history.ts handles the back button. */
+  override isNewLocation(): boolean {
+    return false;
+  }
+
+  override pushHistoryPatch(_event: Event, href: string, kind: Kind, link: Element | null): void {
+    openLink(href, kind, link);
+  }
+
+  override historyRedirect(_event: Event, href: string, kind: Kind, _flash: unknown, link?: Element | null) {
+    navigate(href, kind === 'replace', link ?? null);
+  }
+
+  override debounce(element: Element, event: Event, type: string, callback: () => void): void {
+    if (['input', 'change'].includes(type) && holdsChange(element)) return;
+    super.debounce(element, event, type, callback);
+  }
+
+  /** A submit calls this. The blur ends a debounce, and the user then types on. */
+  override blurActiveElement(): void {
+    const focused = document.activeElement;
+    super.blurActiveElement();
+    if (isText(focused)) focused.focus({ preventScroll: true });
+  }
+
+  /** The user may have moved to another field since the submit. */
+  override restorePreviouslyActiveFocus(): void {
+    if (document.activeElement === document.body) super.restorePreviouslyActiveFocus();
+  }
 
   override channel(topic: string, params: object): Channel {
     const root = document.getElementById(topic.slice('lv:'.length));
@@ -51,7 +97,6 @@ export class PageLiveSocket extends LiveSocket {
     super.disconnect(callback);
   }
 
-  /** Links go to the main part. */
   override isConnected(): boolean {
     const main = this.main as { channel: { socket: PageSocket } } | null;
     return (main?.channel.socket ?? this.socket).isConnected();

@@ -1,6 +1,6 @@
 // Short messages for the user: a failed event, a lost connection, and the application's flashes.
 import { pageStorage } from '../src/browser/storage.js';
-import { ERROR_EVENT, on, onPhx, rootOf, text } from './page.js';
+import { ERROR_EVENT, FLASH_EVENT as FLASH, NAVIGATE_EVENT, on, onPhx, rootOf, text } from './page.js';
 import { report, type Failure } from './report.js';
 
 interface Flash {
@@ -8,8 +8,6 @@ interface Flash {
   kind?: string;
 }
 
-/** The name of the effect, and the key of the flashes that wait for the next page. */
-const FLASH = 'waxwing:flash';
 const SHOWN_MS = 8000;
 /** A shorter outage shows no notice. */
 const PATIENCE_MS = 2000;
@@ -17,8 +15,8 @@ const PATIENCE_MS = 2000;
 const TECHNICAL = new Set(
   `bad_argument bad_upload busy channel_lost connection_lost draining error exception forbidden
   handler_down handler_no_answer handler_refused invalid_event invalid_timer no_route no_state
-  not_found payload_too_large rate_limited state_too_large token_expired too_many_events
-  unknown_event unknown_part unknown_topic`.split(/\s+/),
+  not_connected not_found payload_too_large rate_limited state_too_large token_expired
+  too_many_events unknown_event unknown_part unknown_topic`.split(/\s+/),
 );
 /** `:where` lets each rule of the application win. */
 const STYLES = `
@@ -58,15 +56,30 @@ export function startNotices(): void {
     if (root && [...away.keys()].some(({ id }) => id === root.id)) showOffline();
   });
   on('answer', (_root, _payload, { diff, redirect }) => {
-    if (!redirect || !diff?.e) return;
-    swapStored(diff.e.filter(([name]) => name === FLASH).map(([, detail]) => detail));
-    diff.e = diff.e.filter(([name]) => name !== FLASH);
+    if (!diff?.e) return;
+    const flashes = diff.e.filter(([name]) => name === FLASH).map(([, detail]) => detail);
+    if (redirect) {
+      swapStored(flashes);
+      diff.e = diff.e.filter(([name]) => name !== FLASH);
+    } else if (diff.e.some(([name]) => name === NAVIGATE_EVENT)) {
+      // Only then is it known that no library has taken the link.
+      const store = () => swapStored(flashes);
+      addEventListener('pagehide', store, { signal: AbortSignal.timeout(SHOWN_MS) });
+      arrivals.push(() => removeEventListener('pagehide', store));
+    }
   });
-  on('entered', () => {
-    // A cache of pages can bring a copy of earlier notices.
-    for (const it of document.querySelectorAll('#waxwing-notices')) if (it !== area) it.remove();
-  });
+  const arrivals: (() => void)[] = [];
+  on('arrived', () => arrivals.splice(0).forEach((it) => it()));
+  for (const moment of ['entered', 'arrived'] as const) on(moment, keepArea);
   swapStored([]).forEach(flash);
+}
+
+/** A library can replace the body, and its cache of pages can bring a copy of earlier notices. */
+function keepArea(): void {
+  for (const it of document.querySelectorAll('#waxwing-notices')) if (it !== area) it.remove();
+  if (!area?.firstChild || area.isConnected) return;
+  document.body.append(area);
+  area.showPopover?.();
 }
 
 export function setGone(part: { id: string }, isGone: boolean): void {

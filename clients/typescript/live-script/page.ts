@@ -7,21 +7,34 @@ declare module 'phoenix_live_view' {
   export const DOMPatch: new (...args: unknown[]) => object;
 }
 
-interface View {
+/** The members of LiveView's view that the script uses. */
+export interface View {
+  readonly el: HTMLElement;
+  readonly channel: { canPush(): boolean };
   isConnected(): boolean;
   isJoinPending(): boolean;
+  dropPendingRefs(): void;
+  putRef(elements: { el: Element; loading: boolean; lock: boolean }[], event: null, type: string): unknown;
+  undoRefs(...args: unknown[]): void;
   performPatch(patch: object, pruneComponents: boolean): void;
-  pushFormRecovery(copy: HTMLFormElement, ...rest: unknown[]): void;
-  pushWithReply(lock: null, event: string, payload: object): Promise<{ resp?: object }>;
+  pushFormRecovery(copy: HTMLFormElement, form: HTMLFormElement, html: Node, done: () => void): void;
+  pushWithReply(lock: (() => unknown) | null, event: string, payload: object): Promise<{ resp?: object }>;
+}
+
+interface Detail extends Failure {
+  form?: string | null;
+  query?: Record<string, string[]>;
+  to?: string;
+  replace?: boolean;
 }
 
 /** An event for the page. LiveView dispatches it on `window`, with the prefix `phx:`. */
-export type Effect = [string, Failure & { form?: string | null }];
+export type Effect = [name: string, detail: Detail, precedesPatch?: true];
 
 export interface Answer {
   diff?: { e?: Effect[] };
   redirect?: object;
-  live_patch?: { to: string };
+  live_patch?: { to: string; kind: 'push' | 'replace' };
 }
 
 export interface Payload {
@@ -50,13 +63,25 @@ interface Moments {
   /** Listeners can change the payload and the answer. */
   push: (root: HTMLElement, payload: Payload) => void;
   answer: (root: HTMLElement, payload: Payload, answer: Answer, hasNewState: boolean) => void;
+  /** Each push ends once, also without an answer. LiveView applies the answer after this moment. */
+  ended: (root: HTMLElement, payload: Payload, failure?: Failure) => void;
+  /** A form is sent although the user has not just changed it. It can be a copy. */
+  recovery: (form: HTMLFormElement, payload: Payload) => void;
+  /** The back or forward button has changed the address within the page. */
+  moved: (scroll?: number) => void;
+  /** A library has rendered something, or another script has changed the address. */
+  arrived: () => void;
   /** Listeners can add fields. */
-  submit: (form: HTMLFormElement, fields: URLSearchParams) => void;
+  submit: (form: HTMLFormElement, fields: URLSearchParams, payload: Payload) => void;
   reset: (form: HTMLFormElement) => void;
 }
 
 export const ROOT = '[data-phx-session]';
 export const ERROR_EVENT = 'waxwing:error';
+export const FLASH_EVENT = 'waxwing:flash';
+export const NAVIGATE_EVENT = 'waxwing:navigate';
+/** The query whose HTML a part shows, if it follows the address. It survives a cache of pages. */
+export const SHOWN_QUERY = 'data-waxwing-shown';
 const APPLIED_EVENT = 'waxwing:applied';
 
 const listeners: Record<string, unknown[]> = {};
@@ -64,6 +89,8 @@ const whenApplied = new WeakMap<object, () => void>();
 /** Payloads that the user has not caused, and those of them whose failure shows no notice. */
 export const automatic = new WeakSet<object>();
 export const quiet = new WeakSet<object>();
+/** Payloads that belong to a join, and so can't wait for its end. */
+export const urgent = new WeakSet<object>();
 let isPatchingElement = false;
 
 export function on<Name extends keyof Moments>(name: Name, listener: Moments[Name]): void {
@@ -79,7 +106,12 @@ export function onPhx<Detail>(name: string, listener: (detail: Detail, event: Ev
   addEventListener(`phx:${name}`, (it) => listener((it as CustomEvent<Detail>).detail, it));
 }
 
-/** Runs `callback` when LiveView has applied the diff. A join, link or transition delays that. */
+/** Tells the user and the application of a failure. */
+export function showError(detail: Failure): void {
+  dispatchEvent(new CustomEvent(`phx:${ERROR_EVENT}`, { detail }));
+}
+
+/** Runs `callback` when LiveView has applied the diff. A join or a transition delays that. */
 export function afterDiff(diff: { e?: Effect[] }, callback: () => void): void {
   const marker = {};
   whenApplied.set(marker, callback);
@@ -123,21 +155,7 @@ const viewOf = (element: Element) => privateOf(rootOf(element) ?? element).view 
 
 export function isJoined(element: Element): boolean {
   const view = viewOf(element);
-  return view !== undefined && view.isConnected() && !view.isJoinPending();
-}
-
-/** After a join, LiveView sends detached copies of the forms. Their events don't reach `window`. */
-export function onRecovery(listener: (copy: HTMLFormElement, payload: Payload) => void): void {
-  on('joined', (root) => {
-    const view = viewOf(root);
-    if (!view) return;
-    view.pushFormRecovery = (copy, ...rest) => {
-      copy.addEventListener('phx:push', (event) => {
-        listener(copy, (event as CustomEvent<{ payload: Payload }>).detail.payload);
-      });
-      (Object.getPrototypeOf(view) as View).pushFormRecovery.call(view, copy, ...rest);
-    };
-  });
+  return view !== undefined && view.channel.canPush() && !view.isJoinPending();
 }
 
 /** Sends the change of a form, as after a reconnect. */
@@ -149,6 +167,16 @@ export function recoverForm(form: HTMLFormElement): void {
 export async function send(root: Element, event: string, payload: object) {
   automatic.add(payload);
   return (await viewOf(root)?.pushWithReply(null, event, payload))?.resp;
+}
+
+/** Sends the address of a patch link, which shows that it waits. */
+export async function sendLink(root: Element, payload: Payload, link: Element | null) {
+  const view = viewOf(root);
+  const lock = link && (() => view?.putRef([{ el: link, loading: true, lock: true }], null, 'click'));
+  const detail = { to: payload.url, kind: 'patch' };
+  dispatchEvent(new CustomEvent('phx:page-loading-start', { detail }));
+  await view?.pushWithReply(lock, 'live_patch', payload);
+  dispatchEvent(new CustomEvent('phx:page-loading-stop', { detail }));
 }
 
 /** Like `send`, without a notice. A refusal gives `{reason}`, and a lost connection nothing. */

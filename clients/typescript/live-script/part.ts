@@ -1,24 +1,22 @@
-// One live part. It stands between its channel and LiveView: it expands deltas, keeps the seal, and
-// turns each failure into another join.
+// One live part. It stands between its channel and LiveView: it expands deltas, keeps the seal,
+// gives each action one outcome, and turns each failure into another join.
 //
 // Invariant: LiveView sees no timeout and no refusal. It would reload the page, leave a button
 // disabled, or give up a part that is not the main one.
 import { expand, type Delta } from './delta.js';
-import { LOCK } from './drafts.js';
 import { setAway } from './notices.js';
-import { afterDiff, automatic, emit, ERROR_EVENT, privateOf, quiet } from './page.js';
+import { afterDiff, automatic, emit, ERROR_EVENT, FLASH_EVENT, quiet, urgent } from './page.js';
 import type { Effect, Payload } from './page.js';
 import type { Renewal, TokenHolder } from './renewal.js';
 import { report, reportFailure, type Failure } from './report.js';
+import { Action, ANSWER_MS, Queue } from './waiting.js';
 
 /** The members of a push of phoenix.js that a part uses. Most are missing in its types. */
 interface Push {
   readonly ref: string;
-  readonly event: string;
-  payload(): Payload;
   receive(status: string, callback: (response: never) => void): Push;
-  trigger(status: string, response: object): void;
   cancelTimeout(): void;
+  reset(): void;
 }
 
 /** The same for a channel. */
@@ -28,11 +26,11 @@ export interface PartChannel {
   part?: Part;
   readonly socket: { isConnected(): boolean };
   readonly rejoinTimer: { reset(): void };
-  /** Pushes that are sent after the next join. */
-  readonly pushBuffer: Push[];
   /** Receives every event before the listeners, and returns the payload for them. */
   onMessage: (event: string | null, payload: never, ref?: string) => unknown;
-  push: (event: string, payload: object, timeout?: number) => Push;
+  push: (event: string, payload: object, timeout?: number) => Push | Action;
+  leave: () => object;
+  canPush(): boolean;
   trigger(event: string, payload: object): void;
   joinRef(): string;
   rejoin(): void;
@@ -48,22 +46,21 @@ interface Diff {
   e?: Effect[];
 }
 
+type Response = Failure & { rendered?: Diff; diff?: Diff; redirect?: object };
+
 interface Reply {
   status: string;
-  response?: Failure & { rendered?: Diff; diff?: Diff; redirect?: object };
+  response?: Response;
 }
 
 /** What LiveView wants to send in a join. */
 interface Join {
   session?: string;
-  url?: string;
-  redirect?: string;
 }
 
-/** Users are promised a result or an error within 15 s, and a node answers within 14 s. */
-const ANSWER_MS = 14_700;
 /** A reply that no listener of phoenix.js receives. */
 const IGNORED: Reply = { status: 'ignored' };
+const LOST = { reason: 'connection_lost' };
 const NEEDS_TOKEN = ['token_expired', 'removed', 'revoked'];
 /** Refusals that the state can't have caused. */
 const NOT_FOR_STATE = ['unauthenticated', 'live_off'];
@@ -75,7 +72,11 @@ const TABLE_CONTENT = /^(?:\s|<!--(?:(?!-->)[^])*-->)*<(tr|td|th|tbody|thead|tfo
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
+/** Whether the user waits for the outcome, also after the action's part has left the page. */
+const isAwaited = (it: Action) => !it.isAddress && !it.isChange && !automatic.has(it.payload);
+
 export class Part implements TokenHolder {
+  readonly id: string;
   readonly channel: PartChannel;
   isStateRefused = false;
   private html: Uint8Array = new Uint8Array();
@@ -86,30 +87,36 @@ export class Part implements TokenHolder {
   private sentToken = '';
   /** A new token that no node has accepted yet. */
   private untriedToken: string | undefined;
-  /** Whether LiveView has created this part for a link to another page. */
-  private isLink = false;
+  /** The path of the last join. A node accepts addresses only with it. */
+  private path = '';
+  private hasLeft = false;
+  private readonly push: (event: string, payload: object, timeout: number) => Push;
   /** Events and addresses without a reply. */
-  private readonly waiting = new Set<Push>();
+  private readonly sent = new Map<Push, Action>();
+  private readonly queue = new Queue({
+    send: (action) => this.send(action),
+    drop: (action, failure) => this.drop(action, failure),
+  });
   /** The reasons of failed joins since the last good one. Each is reported once. */
   private readonly reported = new Set<string>();
 
   constructor(
-    readonly id: string,
+    private readonly element: HTMLElement,
     public token: string,
     join: () => Join,
     open: (payload: () => object) => PartChannel,
     private readonly renewal: Renewal,
   ) {
+    this.id = element.id;
     const channel = (this.channel = open(() => this.joinPayload(join())));
-    const push = channel.push.bind(channel);
+    const leave = channel.leave.bind(channel);
+    this.push = channel.push.bind(channel) as Part['push'];
     channel.part = this;
-    channel.push = (event, payload) => {
-      if (this.root) emit('push', this.root, payload);
-      return this.observe(push(event, payload, ANSWER_MS));
-    };
+    channel.push = (event, payload) => this.begin(event, payload);
+    channel.leave = () => this.leave(leave);
     channel.onMessage = (event, payload, ref) => {
       if (channel.state === 'leaving' || channel.state === 'closed') return payload;
-      if (event === 'diff') return channel.state === 'joined' ? this.complete(payload) : {};
+      if (event === 'diff') return channel.state === 'joined' && !this.hasLeft ? this.complete(payload) : {};
       if (event === 'phx_reply') return this.onReply(payload, ref);
       if (event === 'phx_error') this.onError(payload ?? {});
       const isTimeout = event?.startsWith('chan_reply_') && (payload as Reply).status === 'timeout';
@@ -124,7 +131,7 @@ export class Part implements TokenHolder {
   }
 
   get root(): HTMLElement | null {
-    return document.getElementById(this.id);
+    return this.hasLeft ? null : this.element;
   }
 
   get isLive(): boolean {
@@ -145,8 +152,7 @@ export class Part implements TokenHolder {
 
   private sendToken(): void {
     this.sentToken = this.token;
-    this.channel
-      .push('access_token', { access_token: this.token })
+    this.push('access_token', { access_token: this.token }, ANSWER_MS)
       .receive('ok', () => this.onAccepted())
       // A join accepts more than this event, and reports its own refusal.
       .receive('error', () => this.joinAgain());
@@ -159,39 +165,98 @@ export class Part implements TokenHolder {
 
   private joinPayload(join: Join): object {
     this.sentToken = this.token;
-    this.isLink = Boolean(join.redirect);
+    this.path = location.pathname;
     const { token: session, seal } = this;
-    // After a new query from the backend, LiveView's `url` can be relative.
-    const url = join.url && location.href;
     const version = window.liveSocket?.version();
-    return { ...join, url, session, seal, delta: 1, pieces: 1, version };
+    return { ...join, url: location.href, session, seal, delta: 1, pieces: 1, version };
   }
 
-  private observe(push: Push): Push {
-    if (push.event === 'access_token') return push;
-    this.waiting.add(push);
-    return push.receive('ok', () => this.waiting.delete(push));
+  private begin(event: string, payload: Payload): Action {
+    const action = new Action(event, payload, this.element);
+    emit('push', this.element, payload);
+    const mayPass = urgent.has(payload) || (automatic.has(payload) && !action.isAddress);
+    if (mayPass && this.channel.canPush()) this.send(action);
+    else this.queue.add(action);
+    return action;
+  }
+
+  private send(action: Action): void {
+    const { event, payload } = action;
+    const url = payload.url && location.origin + this.path + new URL(payload.url).search;
+    const more = event === 'event' ? { query: location.search.slice(1) } : { url };
+    const push = this.push(event, { ...payload, ...more }, action.left(ANSWER_MS));
+    this.sent.set(push, action);
+    push.receive('ok', (response: Response) => {
+      this.sent.delete(push);
+      this.end(action, response);
+    });
+  }
+
+  private drop(action: Action, failure?: Failure): void {
+    // This rejects the promise of `pushEvent`.
+    if (failure && action.payload.type === 'hook') action.trigger('error', failure);
+    this.end(action, failure ? this.failure(action, failure) : {});
+  }
+
+  private end(action: Action, response: Response): void {
+    const effects = response.diff?.e ?? [];
+    const failure = response.reason ? response : effects.find(([name]) => name === ERROR_EVENT)?.[1];
+    emit('ended', this.element, action.payload, failure);
+    this.queue.onEnded(action);
+    action.trigger('ok', response);
+    if (!this.hasLeft || !isAwaited(action)) return;
+    // LiveView ignores the answers of a part that has left.
+    for (const [name, detail] of effects) {
+      if ([ERROR_EVENT, FLASH_EVENT].includes(name)) dispatchEvent(new CustomEvent(`phx:${name}`, { detail }));
+    }
+    queueMicrotask(() => this.channel.state === 'closed' || this.isAwaited || this.channel.leave());
+  }
+
+  private get isAwaited(): boolean {
+    return [...this.sent.values()].some(isAwaited);
+  }
+
+  /** The channel stays for the answers that the user waits for, unless a successor needs its topic. */
+  private leave(leave: () => object): object {
+    const mayStay = !this.hasLeft && this.isAwaited;
+    this.hasLeft = true;
+    this.queue.clear();
+    if (mayStay) {
+      const left = { receive: (status: string, callback: () => void) => (status === 'ok' && callback(), left) };
+      return left;
+    }
+    this.loseSent();
+    return leave();
+  }
+
+  private loseSent(): void {
+    for (const [push, action] of [...this.sent]) {
+      this.sent.delete(push);
+      push.cancelTimeout();
+      push.reset();
+      if (action.isAddress && !this.hasLeft) this.queue.putBack(action);
+      else this.end(action, this.failure(action, LOST));
+    }
   }
 
   private onReply(reply: Reply, ref?: string): Reply {
     const { status, response = {} } = reply;
     if (this.channel.state === 'joining' && ref === this.channel.joinRef()) {
       // LiveView would throw, because the part's element has just left the page.
-      if (!this.root) return IGNORED;
+      if (!this.root || !document.getElementById(this.id)) return IGNORED;
       if (status === 'ok') return this.onJoined(reply);
-      // LiveView loads the address, so that its view checks the user.
-      return response.redirect || this.isLink ? reply : this.onRefused(response);
+      return response.redirect ? reply : this.onRefused(response);
     }
-    const push = [...this.waiting].find((it) => it.ref === ref);
-    if (push && status !== 'ok') return { status: 'ok', response: this.failure(push, response) };
-    if (push && quiet.has(push.payload())) {
+    const action = [...this.sent].find(([push]) => push.ref === ref)?.[1];
+    if (action && status !== 'ok') return { status: 'ok', response: this.failure(action, response) };
+    if (action && quiet.has(action.payload)) {
       const refusal = response.diff?.e?.find(([name]) => name === ERROR_EVENT);
       if (refusal) return { status, response: refusal[1] };
     }
-    if (push?.payload().meta?._target && response.diff) this.onFormChanged(response.diff);
+    if (action?.isChange && response.diff && !this.hasLeft) this.onFormChanged(response.diff);
     const { seal } = this;
     if (response.diff) this.complete(response.diff);
-    if (push && this.root) emit('answer', this.root, push.payload(), response, seal !== this.seal);
+    if (action && this.root) emit('answer', this.root, action.payload, response, seal !== this.seal);
     return reply;
   }
 
@@ -201,7 +266,7 @@ export class Part implements TokenHolder {
       ([name, failure]) => name === ERROR_EVENT && BACKEND_AWAY.includes(failure.reason ?? ''),
     );
     // A join would end the later events. A later change also has all values.
-    const byUser = [...this.waiting].filter((push) => !automatic.has(push.payload()));
+    const byUser = [...this.sent.values()].filter(({ payload }) => !automatic.has(payload));
     if (hasFailed && byUser.length > 1) return;
     // An event that always fails must not cause joins without end.
     if (hasFailed && !this.hasFormFailed) queueMicrotask(() => this.joinAgain());
@@ -215,9 +280,10 @@ export class Part implements TokenHolder {
     // LiveView would name the page "undefined".
     if (!document.querySelector('title')) rendered.t ??= '';
     if (isFirst) this.checkElement(rendered[0] ?? '');
-    // LiveView would show these outdated copies after the next event of their elements.
-    for (const it of this.root?.querySelectorAll(`[${LOCK}]`) ?? []) delete privateOf(it)[LOCK];
-    afterDiff(rendered, () => this.root && emit('joined', this.root));
+    afterDiff(rendered, () => {
+      if (this.root) emit('joined', this.root);
+      this.queue.resume();
+    });
     setAway(this, false);
     this.reported.clear();
     this.isStateRefused = false;
@@ -248,7 +314,7 @@ export class Part implements TokenHolder {
 
   private onTimeout(event: string | null): Reply {
     // A push of an earlier join has ended with that join.
-    const refs = [this.channel.joinRef(), ...[...this.waiting].map(({ ref }) => ref)];
+    const refs = [this.channel.joinRef(), ...[...this.sent.keys()].map(({ ref }) => ref)];
     if (refs.some((ref) => event === `chan_reply_${ref}`)) this.joinAgain();
     return IGNORED;
   }
@@ -261,15 +327,7 @@ export class Part implements TokenHolder {
     // An old token is no problem if a new one helps.
     const isUsual = needsToken && this.sentToken !== this.untriedToken;
     if (this.channel.state === 'joining' && !failure.source && !isUsual) this.reportJoin(failure);
-    for (const push of [...this.waiting]) {
-      if (push.event === 'live_patch') {
-        // An address does no harm twice, and LiveView shows no change until it has the reply.
-        push.cancelTimeout();
-        if (!this.channel.pushBuffer.includes(push)) this.channel.pushBuffer.push(push);
-      } else {
-        push.trigger('ok', this.failure(push, { reason: 'connection_lost' }));
-      }
-    }
+    this.loseSent();
   }
 
   private joinAgain(): void {
@@ -285,10 +343,11 @@ export class Part implements TokenHolder {
   }
 
   /** The response that a node gives to a failed event. */
-  private failure(push: Push, { reason, message }: Failure): Failure & { diff?: Diff } {
-    if (quiet.has(push.payload())) return { reason, message };
-    const { event } = push.payload();
-    return { diff: this.complete({ e: [[ERROR_EVENT, { reason, message, event }]] }) };
+  private failure(action: Action, { reason, message }: Failure): Response {
+    const { payload } = action;
+    if (quiet.has(payload) || (this.hasLeft && !isAwaited(action))) return { reason, message };
+    // LiveView would delay an ordinary effect until the next join.
+    return { diff: this.complete({ e: [[ERROR_EVENT, { reason, message, event: payload.event }, true]] }) };
   }
 
   /** Turns a diff of the node into one for LiveView. */

@@ -3,7 +3,7 @@
 // Invariant: an element shows either the pieces 0 to n of one run, or its rendered content.
 import { LOCK } from './drafts.js';
 import { IGNORED } from './fields.js';
-import { emit, ERROR_EVENT, isJoined, on, onPhx, patchElement, privateOf, request } from './page.js';
+import { emit, isJoined, on, onPhx, patchElement, privateOf, request, showError } from './page.js';
 import { report, type Failure } from './report.js';
 
 interface OutputPiece {
@@ -202,7 +202,7 @@ export function startPieces(): void {
       if ('list' in piece) changeRow(root, piece);
       else stream?.add(piece);
       if ('failed' in piece && piece.failed && piece.run >= (stream?.run.id ?? 0)) {
-        dispatchEvent(new CustomEvent(`phx:${ERROR_EVENT}`, { detail: { reason: 'work_failed' } }));
+        showError({ reason: 'work_failed' });
       }
     }
     stream?.show();

@@ -11,8 +11,6 @@ import { noteSource, startSources } from './sources.js';
 interface View {
   readonly el: HTMLElement;
   readonly isDead: boolean;
-  /** Whether LiveView has created the view for a link to another page. */
-  readonly redirect: boolean;
   readonly channel: { part?: { token: string } };
   destroy(): void;
 }
@@ -23,12 +21,9 @@ interface Client {
   main: View | null;
   href: string;
   joinRootViews(): boolean;
-  registerNewLocation(location: Location): boolean;
   bindNav(): void;
   bindForms(): void;
 }
-
-type HistoryState = Record<string, unknown> | null;
 
 const MAIN = 'data-phx-main';
 /** LiveView sets this attribute. So a new element that has it is a copy from a cache of pages. */
@@ -52,8 +47,6 @@ function changesParts({ type, target, addedNodes, removedNodes }: MutationRecord
 export function startRoots(live: PageLiveSocket): void {
   const client = live as unknown as Client;
   startSources();
-  // This listener must precede that of LiveView.
-  addEventListener('popstate', (event) => onPop(client, event.state as HistoryState));
   enter(client, true);
   // LiveView listens to forms and links only if the page begins with a part.
   let isBound = document.querySelector(ROOT) !== null;
@@ -82,7 +75,7 @@ function leave(client: Client, mayWait: boolean): boolean {
     const { el, channel } = view;
     // A library that morphs the page keeps the element, and gives it another token.
     const stays = el.isConnected && el.id === id && el.dataset.phxSession === channel.part?.token;
-    if (stays || view.isDead || view.redirect) continue;
+    if (stays || view.isDead) continue;
     if (mayWait && !el.isConnected && !document.getElementById(id)) {
       isComplete = false;
       continue;
@@ -120,7 +113,6 @@ function enter(client: Client, isFirst: boolean): boolean {
     emit('entered', root, { follows: wantsMain.has(root), isRestored: isBack || root.hasAttribute(JOINED) });
   }
   if (added.length > 0) {
-    client.registerNewLocation(location);
     client.href = location.href;
     client.joinRootViews();
   }
@@ -130,21 +122,10 @@ function enter(client: Client, isFirst: boolean): boolean {
   return added.length > 0;
 }
 
-/** A node accepts new addresses for a part only with the path that the part has joined with. */
+/** If no part wants the address, it goes to one that has come with the present path. */
 function chooseMain(roots: HTMLElement[], before: HTMLElement | undefined): HTMLElement | undefined {
   const ofPath = roots.filter((root) => paths.get(root) === location.pathname);
-  const wanting = ofPath.filter((root) => wantsMain.has(root));
+  const wanting = roots.filter((root) => wantsMain.has(root));
   const best = [wanting, ofPath].find((some) => some.length > 0) ?? roots;
   return best.find((root) => root === before) ?? best[0];
-}
-
-/** LiveView would load the address of each entry of the history that is not its own. */
-function onPop(client: Client, state: HistoryState): void {
-  if (state?.turbo || state?.htmx) {
-    client.registerNewLocation(location);
-  } else if (state?.type === 'patch' && state.id !== client.main?.el.id) {
-    // A library has replaced the page whose part has added this entry.
-    client.registerNewLocation(location);
-    location.reload();
-  }
 }

@@ -85,7 +85,7 @@ export class PageSocket extends Socket {
   /** Returns the channel of a new part. */
   part(root: HTMLElement, token: string, params: object): Channel {
     const open = (payload: () => object) => this.channel(`lv:${root.id}`, payload) as unknown as PartChannel;
-    const part = new Part(root.id, token, params as () => object, open, renewalOf(root));
+    const part = new Part(root, token, params as () => object, open, renewalOf(root));
     this.parts.add(part);
     clearTimeout(this.idleTimer);
     part.channel.onClose(() => {

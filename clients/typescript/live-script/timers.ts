@@ -1,7 +1,7 @@
 // Sends the events that elements request with `data-waxwing-after` and `data-waxwing-every`.
 //
 // Invariant: a timer has at most one event without a reply, so a slow backend gets no backlog.
-import { ERROR_EVENT, isJoined, on, send } from './page.js';
+import { isJoined, on, send, showError } from './page.js';
 import { reportFailure } from './report.js';
 
 interface Timer {
@@ -51,7 +51,7 @@ function update(root: HTMLElement): void {
     else {
       const detail = { reason: 'invalid_timer', message: problem, event };
       reportFailure(`the timer "${id ?? event}" of ${root.id} does not run`, detail);
-      dispatchEvent(new CustomEvent(`phx:${ERROR_EVENT}`, { detail }));
+      showError(detail);
     }
   }
   for (const [key, timer] of before ?? []) {

@@ -28,6 +28,12 @@ const CHANGES = [
   ],
   // A patch blurs a select that LiveView takes for changed.
   [/(?<=toEl\.value = fromEl\.value;\s+return )!fromEl\.isEqualNode\(toEl\)/g, 1, '$& && !this.liveSocket.isSameSelect(fromEl, toEl)'],
+  // A link waits for the connection, and loads no page.
+  [/(?<=!type \|\| )!this\.isConnected\(\) \|\| /g, 1, ''],
+  // The user can type on during a submit.
+  [/\binput\.readOnly = true;/g, 1, ''],
+  // The browser submits a form that has only `phx-change`. After a download, it would stay disabled.
+  [/(?<=let externalFormSubmitted = )false/g, 1, 'true'],
 ];
 
 /** Applies these changes, and exports the class that patches elements. */

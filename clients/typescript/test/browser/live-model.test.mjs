@@ -360,17 +360,15 @@ function stepsOf(tab, model, pick) {
       const [end, sent] = [pick(['valid', 'invalid', 'failing']), model[id()]];
       hold();
       await click(tab, `#${id()} [value=${end}]`);
-      if (!isOnline) return;
       model[id()] = { ...(end === 'valid' ? DEFAULTS : sent) };
       if (pick([true, false])) await steps.size();
-      await settle(tab);
+      await (isOnline ? settle(tab) : steps.connect());
       assert.deepEqual(submitted, sent);
     },
     async clear() {
       await click(tab, `#${id()} [phx-click=clear]`);
-      if (!isOnline) return;
       model[id()] = { ...DEFAULTS };
-      await settle(tab);
+      await (isOnline ? settle(tab) : steps.connect());
     },
     async reset() {
       await click(tab, `#${id()} [type=reset]`);
