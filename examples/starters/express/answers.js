@@ -30,19 +30,19 @@ export function writeAnswer({ payload: { id }, namespace, signal }) {
     try {
       for await (const word of askModel(answer.question, signal)) {
         text += word;
-        out.text(word);
-        out.progress(Math.min(count / WORDS, 1));
-        if (count++ % 5 > 0) continue;
+        // A word is saved before it is shown, so "Stop" takes none away.
         const [saved] = await sql`
           UPDATE answers SET text = ${text} WHERE id = ${id} AND running RETURNING id`;
-        if (!saved) return; // The user has clicked Stop.
+        if (!saved) return; // The user has clicked "Stop".
+        out.text(word);
+        out.progress(Math.min(count++ / WORDS, 1));
       }
     } catch (error) {
       // If this worker stops, the next one starts the answer again.
       if (!signal.aborted || signal.reason.code === 'timeout') await failAnswer(id);
       throw error;
     }
-    await sql`UPDATE answers SET text = ${text}, running = FALSE WHERE id = ${id} AND running`;
+    await sql`UPDATE answers SET running = FALSE WHERE id = ${id}`;
   });
 }
 

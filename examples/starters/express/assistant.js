@@ -1,45 +1,49 @@
 // The live part that asks a question. A job appends the words of the answer without a render.
 import { html, live, startWork } from 'waxwing-client';
 import { failAnswer, topicOf } from './answers.js';
-import { forMembers, unlessRemoved } from './board.js';
+import { change, forMembers, unlessRemoved } from './board.js';
 import { sql } from './db.js';
 import { jobs } from './jobs.js';
 
-export async function newestAnswer(user, team) {
-  const [row] = await sql`
-    SELECT max(id) AS id FROM answers WHERE owner = ${user} AND team = ${team}`;
-  return row.id;
+async function newestAnswer(user, team) {
+  const [answer] = await sql`
+    SELECT * FROM answers WHERE owner = ${user} AND team = ${team} ORDER BY id DESC LIMIT 1`;
+  return answer;
 }
 
-async function stop({ user, args: { team } }) {
-  await sql`
-    UPDATE answers SET running = FALSE WHERE owner = ${user} AND team = ${team} AND running`;
-}
+const stopAnswers = (sql, user, team) => sql`
+  UPDATE answers SET running = FALSE WHERE owner = ${user} AND team = ${team} AND running`;
 
 export const assistant = live('assistant', {
-  // This id decides whose text the page receives, so never take it from a form or a payload.
-  state: { answer: null, error: '' },
-  topics: (args, { answer }) => (answer ? [topicOf(answer)] : []),
+  state: { error: '' },
+  // These topics decide whose text the page receives, so take no id from a form or a payload.
+  async topics({ team }, state, { user }) {
+    const answer = await newestAnswer(user, team);
+    return [`assistant:${user}`, ...(answer ? [topicOf(answer.id)] : [])];
+  },
   events: {
     ask: forMembers(async ({ args, state, user, namespace, form, keepForm }) => {
       const question = (form.get('question') ?? '').trim();
       if (!question) state.error = 'Write a question.';
       else state.error = [...question].length > 500 ? 'Use at most 500 characters.' : '';
       if (state.error) return keepForm();
-      await stop({ user, args });
-      const [{ id }] = await sql`
-        INSERT INTO answers (team, owner, question) VALUES (${args.team}, ${user}, ${question})
-        RETURNING id`;
+      let id;
+      await change(args.team, `assistant:${user}`, async (sql) => {
+        await stopAnswers(sql, user, args.team);
+        [{ id }] = await sql`
+          INSERT INTO answers (team, owner, question) VALUES (${args.team}, ${user}, ${question})
+          RETURNING id`;
+      });
       await startWork(jobs, 'default', 'answer', { id }, { namespace }).catch(async (error) => {
         await failAnswer(id);
         throw error;
       });
-      state.answer = id;
     }),
-    stop: forMembers(stop),
+    stop: forMembers(({ user, args: { team } }) =>
+      change(team, `assistant:${user}`, (sql) => stopAnswers(sql, user, team))),
   },
-  render: unlessRemoved(async ({ state }) => {
-    const [answer] = await sql`SELECT * FROM answers WHERE id = ${state.answer}`;
+  render: unlessRemoved(async ({ args, state, user }) => {
+    const answer = await newestAnswer(user, args.team);
     return html`
       <section class="section">
         <h2>Assistant</h2>

@@ -1,5 +1,5 @@
 // The live parts of a team's page. Each team has its own namespace, so all can use the same topic.
-import { html, live, publish, refuse } from 'waxwing-client';
+import { component, html, js, live, publish, refuse } from 'waxwing-client';
 import { namespaceOf, waxwing } from './accounts.js';
 import { isMember, sql, together } from './db.js';
 
@@ -18,18 +18,21 @@ export const unlessRemoved = (run) => async (call) => {
 export const forMembers = (run) => unlessRemoved(async (event) =>
   (await isMember(event.user, event.args.team)) ? run(event) : refuse('forbidden', 'members only'));
 
-/** PostgreSQL refuses an id that is no integer. No card has the id 0. */
-const idOf = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : 0);
-
-/** Runs a statement, and publishes the message that updates the team's open boards. */
-export function changeCards(team, statement) {
+/** Runs statements, and publishes the message that renders the team's parts with this topic. */
+export function change(team, topic, statements) {
   const options = { namespace: namespaceOf({ id: team }) };
   return together(async (sql, tx) => {
-    await statement(sql);
-    if (tx) await publish(tx, 'board', 'changed', {}, options);
-    else await waxwing.publish('board', {}, options).catch(console.error);
+    await statements(sql, tx);
+    if (tx) await publish(tx, topic, 'changed', {}, options);
+    else await waxwing.publish(topic, {}, options).catch(console.error);
   });
 }
+
+/** Lists the users of a part's `track`. */
+export const listPeople = (id, label, people) => html`
+  <ul id="${id}" class="people" aria-label="${label}">
+    ${people.map((it) => html`<li>${it.info.name}</li>`)}
+  </ul>`;
 
 const titleOf = (form) => (form.get('title') ?? '').trim();
 
@@ -47,21 +50,16 @@ export const newCard = live('new-card', {
       state.error = used.includes('title') ? errorOf(titleOf(form)) : '';
       keepForm();
     },
-    // After a reconnect, the page sends its form again. An empty one is no mistake then.
-    recover({ state, form, keepForm }) {
-      state.error = form.get('title') ? errorOf(titleOf(form)) : '';
-      keepForm();
-    },
     add: forMembers(async ({ args, state, user, form, keepForm }) => {
       const title = titleOf(form);
       state.error = errorOf(title);
       if (state.error) return keepForm();
-      await changeCards(args.team, (sql) => sql`
+      await change(args.team, 'board', (sql) => sql`
         INSERT INTO cards (team, author, title) VALUES (${args.team}, ${user}, ${title})`);
     }),
   },
   render: ({ state }) => html`
-    <form id="new-card" phx-change="check" phx-submit="add" phx-auto-recover="recover">
+    <form id="new-card" phx-change="check" phx-submit="add">
       <div class="row">
         <input name="title" placeholder="What needs to be done?"
           aria-label="Title of a new card" aria-describedby="title-error"
@@ -72,48 +70,80 @@ export const newCard = live('new-card', {
     </form>`,
 });
 
-/** All members see the same board, so a change costs one render for each node. */
+/** Members with the same search share a render, so a change costs one for each node. */
 export const board = live('board', {
   shared: true,
   topics: ['board'],
   track: 'board',
-  events: {
-    move: forMembers(async ({ args, payload }) => {
-      const [card, stage] = [idOf(payload.card), Number(payload.stage)];
-      if (!STAGES[stage]) return refuse('invalid', 'no such column');
-      await changeCards(args.team, (sql) => sql`
-        UPDATE cards SET stage = ${stage} WHERE id = ${card} AND team = ${args.team}`);
-    }),
-    delete: forMembers(async ({ args, payload }) => {
-      await changeCards(args.team, (sql) => sql`
-        DELETE FROM cards WHERE id = ${idOf(payload.card)} AND team = ${args.team}`);
-    }),
+  state: { q: '', sort: '' },
+  url({ state, query }) {
+    state.q = query.get('q')?.slice(0, TITLE_MAX) ?? '';
+    state.sort = query.get('sort')?.slice(0, 10) ?? '';
   },
-  async render({ args, people }) {
+  events: {
+    search({ form, patch }) {
+      patch({ q: form.get('q') || null }, { merge: true, replace: true }); // The order stays.
+    },
+  },
+  // Only components can call these.
+  methods: {
+    rename: forMembers(({ args: { team }, payload }) => change(team, 'board', (sql) => sql`
+      UPDATE cards SET title = ${payload.title} WHERE id = ${payload.id} AND team = ${team}`)),
+  },
+  async render({ args: { team }, state: { q, sort }, people }) {
     const cards = await sql`
-      SELECT cards.*, name FROM cards JOIN users ON users.id = author
-      WHERE team = ${args.team} ORDER BY cards.id DESC LIMIT 300`;
+      SELECT cards.*, name FROM cards LEFT JOIN users ON users.id = assignee WHERE team = ${team}
+      AND lower(title) LIKE lower(${`%${q.replace(/[%_!]/g, '!$&')}%`}) ESCAPE '!'
+      ORDER BY CASE WHEN ${sort} = 'title' THEN lower(title) END, cards.id DESC LIMIT 300`;
+    // A link to a card keeps the search and the order.
+    const query = String(new URLSearchParams({ ...(q && { q }), ...(sort && { sort }) }));
+    const row = (card) =>
+      editor({ id: card.id, card, href: `/teams/${team}/cards/${card.id}${query && `?${query}`}` });
+    const other = sort === 'title' ? 'age' : 'title';
     return html`
-      <ul id="online" aria-label="Online">${people.map((it) => html`<li>${it.info.name}</li>`)}</ul>
+      ${listPeople('online', 'Online', people)}
+      <form id="search" class="row" phx-change="search" phx-submit="search">
+        <input type="search" name="q" value="${q}" maxlength="${TITLE_MAX}" phx-debounce="200"
+          autocomplete="off" placeholder="Search" aria-label="Search">
+        <a id="sort" data-phx-link="patch" data-phx-link-state="push"
+          href="?${String(new URLSearchParams({ q, sort: other }))}">Sort by ${other}</a>
+      </form>
       <div class="columns">${STAGES.map((name, stage) => html`
         <section class="column">
           <h2>${name}</h2>
-          <ul>${cards.filter((it) => it.stage === stage).map(card)}</ul>
+          <ul>${cards.filter((it) => it.stage === stage).map(row)}</ul>
         </section>`)}
       </div>`;
   },
 });
 
-function card({ id, title, name, stage }) {
-  const move = (to, arrow) => STAGES[to] && html`
-    <button class="quiet" phx-click="move" phx-value-card="${id}" phx-value-stage="${to}"
-      aria-label="Move to ${STAGES[to]}">${arrow}</button>`;
-  return html`
-    <li class="card" id="card-${id}">${title}
+/** A card of the board, with a form for its title. The state of each row is its own. */
+const editor = component('Editor', {
+  state: { isOpen: false, error: '' },
+  events: {
+    toggle({ state }) {
+      Object.assign(state, { isOpen: !state.isOpen, error: '' });
+    },
+    save({ args, state, form, keepForm, callParent }) {
+      state.error = errorOf(titleOf(form));
+      if (state.error) return keepForm();
+      state.isOpen = false;
+      callParent('rename', { id: args.id, title: titleOf(form) });
+    },
+  },
+  render: ({ args: { card, href }, state, me }) => html`
+    <li class="card" id="card-${card.id}">
+      <a href="${href}">${card.title}</a>
       <div class="row">
-        <span class="muted">${name}</span>${move(stage - 1, '←')}${move(stage + 1, '→')}
-        <button class="quiet" phx-click="delete" phx-value-card="${id}"
-          aria-label="Delete">×</button>
+        <span class="muted">${card.name}</span>
+        <button class="quiet" phx-click="${me.toggle}">${state.isOpen ? 'Cancel' : 'Edit'}</button>
       </div>
-    </li>`;
-}
+      ${state.isOpen && html`
+        <form id="${me}" phx-submit="${me.save}">
+          <input name="title" value="${card.title}" autocomplete="off" aria-label="Title"
+            phx-mounted="${js.focus()}">
+          <p class="error" aria-live="polite">${state.error}</p>
+          <button>Save</button>
+        </form>`}
+    </li>`,
+});

@@ -20,13 +20,14 @@ const TABLES = `
     PRIMARY KEY (member, team));
   CREATE TABLE IF NOT EXISTS cards (
     id ${ID}, team INTEGER NOT NULL REFERENCES teams, author INTEGER NOT NULL REFERENCES users,
-    title TEXT NOT NULL, stage INTEGER NOT NULL DEFAULT 0);
+    assignee INTEGER REFERENCES users, title TEXT NOT NULL, stage INTEGER NOT NULL DEFAULT 0);
   CREATE INDEX IF NOT EXISTS cards_of_team ON cards (team);
   CREATE TABLE IF NOT EXISTS reports (
     team INTEGER PRIMARY KEY REFERENCES teams, job BIGINT, summary TEXT);
   CREATE TABLE IF NOT EXISTS uploads (id TEXT PRIMARY KEY, data BYTEA NOT NULL);
   CREATE TABLE IF NOT EXISTS profiles (
-    owner INTEGER PRIMARY KEY REFERENCES users, about TEXT NOT NULL, photo BYTEA, photo_name TEXT);
+    owner INTEGER PRIMARY KEY REFERENCES users, about TEXT NOT NULL,
+    photo BYTEA, photo_type TEXT, photo_key TEXT);
   CREATE TABLE IF NOT EXISTS answers (
     id ${ID}, team INTEGER NOT NULL REFERENCES teams, owner INTEGER NOT NULL REFERENCES users,
     question TEXT NOT NULL, text TEXT NOT NULL DEFAULT '', running BOOLEAN NOT NULL DEFAULT TRUE,
@@ -81,6 +82,9 @@ function openSqlite() {
     db.prepare(strings.join('?')).all(values.map((value) => value ?? null));
   return { sql, together: (work) => work(sql) };
 }
+
+/** PostgreSQL refuses an id that is no integer. No row has the id 0. */
+export const idOf = (text) => (/^\d{1,9}$/.test(text) ? Number(text) : 0);
 
 export function teamsOf(user) {
   return sql`

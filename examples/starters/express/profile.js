@@ -1,7 +1,8 @@
 // A form in a dialog, with a password and an upload. The browser holds what the user has typed.
+import { randomUUID } from 'node:crypto';
 import { html, live } from 'waxwing-client';
 import { hasPassword } from './accounts.js';
-import { forMembers, unlessRemoved } from './board.js';
+import { change, forMembers, unlessRemoved } from './board.js';
 import { sql } from './db.js';
 
 const aboutOf = (form) => (form.get('about') ?? '').trim();
@@ -17,7 +18,7 @@ export const profile = live('profile', {
       state.errors = errorsOf(form);
       keepForm();
     }),
-    save: forMembers(async ({ state, user, form, files, keepForm, closeDialog, flash }) => {
+    save: forMembers(async ({ args, state, user, form, files, keepForm, closeDialog, flash }) => {
       const [account] = await sql`SELECT * FROM users WHERE id = ${user}`;
       const isConfirmed = await hasPassword(account, form.get('password') ?? '');
       state.errors = { ...errorsOf(form), password: isConfirmed ? '' : 'Wrong password.' };
@@ -25,17 +26,21 @@ export const profile = live('profile', {
       // The upload is deleted after this event.
       const [photo] = files.photo;
       const bytes = photo && Buffer.from(await photo.bytes());
-      await sql`
-        INSERT INTO profiles VALUES (${user}, ${aboutOf(form)}, ${bytes}, ${photo?.name})
-        ON CONFLICT (owner) DO UPDATE SET about = excluded.about,
-          photo = coalesce(excluded.photo, profiles.photo),
-          photo_name = coalesce(excluded.photo_name, profiles.photo_name)`;
+      await change(args.team, 'board', async (sql) => { // Open cards show the photo.
+        await sql`
+          INSERT INTO profiles (owner, about) VALUES (${user}, ${aboutOf(form)})
+          ON CONFLICT (owner) DO UPDATE SET about = excluded.about`;
+        // Each photo has a new address, so pages load it.
+        if (photo) await sql`
+          UPDATE profiles SET photo = ${bytes}, photo_type = ${photo.type},
+          photo_key = ${randomUUID()} WHERE owner = ${user}`;
+      });
       closeDialog('profile-dialog');
       flash('Profile saved.', 'success');
     }),
   },
-  render: unlessRemoved(async ({ user, state: { errors } }) => {
-    const [saved = {}] = await sql`SELECT about, photo_name FROM profiles WHERE owner = ${user}`;
+  render: unlessRemoved(async ({ args, user, state: { errors } }) => {
+    const [saved = {}] = await sql`SELECT about, photo_key FROM profiles WHERE owner = ${user}`;
     return html`
       <section class="section">
         <div class="row">
@@ -43,10 +48,12 @@ export const profile = live('profile', {
           <button id="edit-profile" class="quiet"
             data-waxwing-open="profile-dialog">Edit profile</button>
         </div>
+        ${saved.photo_key && html`<img id="photo" class="photo"
+          src="/teams/${args.team}/photos/${saved.photo_key}" alt="Your photo">`}
         <p id="about">${saved.about}</p>
-        <span id="photo-name" class="muted">${saved.photo_name}</span>
       </section>
-      <dialog id="profile-dialog" class="panel" aria-label="Your profile">
+      <dialog id="profile-dialog" class="panel" aria-label="Your profile"
+        onclose="this.querySelector('form').reset()">
         <form id="profile" phx-change="check" phx-submit="save">
           <label>About you
             <textarea name="about" rows="4" aria-describedby="about-error">${saved.about}</textarea>
@@ -63,7 +70,7 @@ export const profile = live('profile', {
           </label>
           <p id="password-error" class="error" aria-live="polite">${errors.password}</p>
           <button id="save-profile">Save</button>
-          <button type="button" class="quiet" data-waxwing-close="profile-dialog">Close</button>
+          <button type="reset" class="quiet" data-waxwing-close="profile-dialog">Close</button>
         </form>
       </dialog>`;
   }),

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { enqueue, html, jobTopic, live } from 'waxwing-client';
 import { namespaceOf, waxwing } from './accounts.js';
-import { forMembers, STAGES, unlessRemoved } from './board.js';
-import { sql, together } from './db.js';
+import { change, forMembers, STAGES, unlessRemoved } from './board.js';
+import { sql } from './db.js';
 
 export async function buildReport({ payload, progress, signal }) {
   const steps = Number(process.env.REPORT_SECONDS ?? 10);
@@ -11,19 +11,19 @@ export async function buildReport({ payload, progress, signal }) {
     await sleep(1000, null, { signal }); // Replace this line with your slow work.
     progress(Math.round((100 * step) / steps));
   }
-  await summarize(payload.team);
+  await summarize(sql, payload.team);
 }
 
-async function summarize(team) {
+async function summarize(sql, team) {
   const cards = await sql`SELECT stage FROM cards WHERE team = ${team}`;
   const count = (name, stage) => `${cards.filter((it) => it.stage === stage).length} ${name}`;
   await sql`
     INSERT INTO reports (team, summary) VALUES (${team}, ${STAGES.map(count).join(', ')})
-    ON CONFLICT (team) DO UPDATE SET summary = excluded.summary, job = NULL`;
+    ON CONFLICT (team) DO UPDATE SET summary = excluded.summary`;
 }
 
-export async function reportOf(team) {
-  return (await sql`SELECT job, summary FROM reports WHERE team = ${team}`)[0] ?? { job: null };
+async function reportOf(team) {
+  return (await sql`SELECT job, summary FROM reports WHERE team = ${team}`)[0] ?? {};
 }
 
 /** The page also works if the job was cancelled, or if no node answers. */
@@ -35,26 +35,28 @@ async function findJob(team, id) {
 const isBusy = (job) => job && !['done', 'failed'].includes(job.status);
 
 export const report = live('report', {
-  state: { job: null },
   // Each progress of the job, and its end, renders the part.
-  topics: (args, { job }) => (job ? [jobTopic(job)] : []),
+  async topics({ team }) {
+    const { job } = await reportOf(team);
+    return job ? ['report', jobTopic(job)] : ['report'];
+  },
   events: {
-    build: forMembers(async ({ args: { team }, state, namespace }) => {
+    build: forMembers(async ({ args: { team }, namespace }) => {
       // Another member may have started a report.
-      state.job = (await reportOf(team)).job;
-      if (isBusy(await findJob(team, state.job))) return;
-      await together(async (sql, tx) => {
-        if (!tx) return summarize(team);
-        state.job = await enqueue(tx, 'default', 'report', { team }, { namespace, key: 'report' });
+      if (isBusy(await findJob(team, (await reportOf(team)).job))) return;
+      await change(team, 'report', async (sql, tx) => {
+        if (!tx) return summarize(sql, team);
+        const job = await enqueue(tx, 'default', 'report', { team }, { namespace, key: 'report' });
         await sql`
-          INSERT INTO reports (team, job) VALUES (${team}, ${state.job})
+          INSERT INTO reports (team, job) VALUES (${team}, ${job})
           ON CONFLICT (team) DO UPDATE SET job = excluded.job`;
       });
     }),
   },
-  render: unlessRemoved(async ({ args: { team }, state }) => {
-    const job = await findJob(team, state.job);
-    let text = (await reportOf(team)).summary?.toLowerCase() ?? 'No report yet.';
+  render: unlessRemoved(async ({ args: { team } }) => {
+    const saved = await reportOf(team);
+    const job = await findJob(team, saved.job);
+    let text = saved.summary?.toLowerCase() ?? 'No report yet.';
     if (isBusy(job)) text = 'Building the report…';
     else if (job?.status === 'failed') text = 'The report has failed.';
     return html`

@@ -8,12 +8,14 @@ export function page(req, title, content) {
       <head>
         <meta charset="utf-8">
         <meta name="viewport" content="width=device-width, initial-scale=1">
+        <meta name="turbo-cache-control" content="no-preview">
         <title>${title} · waxwing-starter</title>
         <link rel="icon" href="data:,">
         <link rel="stylesheet" href="/style.css">
         ${liveScript()}
+        <script type="module" src="/turbo.js"></script>
       </head>
-      <body>
+      <body data-turbo="false">
         <header class="row">
           <a href="/">waxwing-starter</a>
           ${req.user && html`<span>${req.user.name}</span>${form(req, '/logout', logout)}`}

@@ -54,14 +54,15 @@ def answer(id: int) -> None:
         try:
             for count, word in enumerate(ask_model(row.question)):
                 text += word
+                # A word is saved before it is shown, so "Stop" takes none away.
+                if not running.update(text=text):
+                    return  # The user has clicked "Stop".
                 output.text(word)
                 output.progress(min(count / 60, 1))
-                if count % 5 == 0 and not running.update(text=text):
-                    return  # The user has clicked "Stop".
         except Exception:
             running.update(running=False, failed=True)
             raise
-        running.update(text=text, running=False)  # The part renders at the end of the block.
+        running.update(running=False)  # The part renders at the end of the block.
 
 
 def end_interrupted_answers() -> None:

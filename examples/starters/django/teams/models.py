@@ -37,6 +37,9 @@ class Stage(models.IntegerChoices):
 class Card(models.Model):
     team = models.ForeignKey(Team, models.CASCADE)
     author = models.ForeignKey(settings.AUTH_USER_MODEL, models.CASCADE)
+    assignee = models.ForeignKey(
+        settings.AUTH_USER_MODEL, models.SET_NULL, null=True, related_name="+"
+    )
     title = models.CharField(max_length=80)
     stage = models.IntegerField(choices=Stage, default=Stage.TO_DO)
 
@@ -51,7 +54,8 @@ class Profile(models.Model):
     user = models.OneToOneField(settings.AUTH_USER_MODEL, models.CASCADE, primary_key=True)
     about = models.TextField(default="")
     photo = models.BinaryField(null=True)
-    photo_name = models.TextField(default="")
+    photo_type = models.TextField(default="")
+    photo_key = models.UUIDField(null=True)  # Each photo has a new address, so pages load it.
 
 
 class Answer(models.Model):

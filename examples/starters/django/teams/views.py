@@ -1,4 +1,7 @@
 import time
+from collections.abc import Callable
+from functools import wraps
+from typing import Any
 from urllib.parse import urljoin
 from uuid import UUID, uuid4
 
@@ -8,15 +11,15 @@ from django.contrib.auth.decorators import login_not_required
 from django.contrib.auth.models import User
 from django.contrib.auth.views import LoginView
 from django.db import IntegrityError, connection, transaction
-from django.http import HttpRequest, HttpResponse
-from django.shortcuts import get_object_or_404, redirect, render
+from django.http import HttpRequest, HttpResponse, JsonResponse
+from django.shortcuts import redirect, render
 from django.urls import reverse
 from django.views.decorators.cache import never_cache
 from django.views.decorators.http import require_POST
 
 from .forms import LoginForm, SignupForm, TeamForm
 from .jobs import ending_access, welcome
-from .models import Report, Team
+from .models import Profile, Team
 
 
 class AccountView(LoginView):
@@ -60,27 +63,59 @@ def end_session(request: HttpRequest) -> None:
 
 
 def home(request: HttpRequest) -> HttpResponse:
-    form = TeamForm(request.POST or None)
+    form, teams = TeamForm(request.POST or None), request.user.teams
     if form.is_valid():
-        return redirect(request.user.teams.create(name=form.cleaned_data["team"]))
-    teams = request.user.teams.order_by("name")
-    return render(request, "teams/home.html", {"form": form, "teams": teams})
+        name = form.cleaned_data["team"]
+        with transaction.atomic():  # The requests of a double click take turns, and share a team.
+            User.objects.select_for_update().get(pk=request.user.pk)
+            return redirect(teams.filter(name=name).first() or teams.create(name=name))
+    return render(request, "teams/home.html", {"form": form, "teams": teams.order_by("name")})
 
 
-@never_cache
-def team(request: HttpRequest, id: int) -> HttpResponse:
-    """Decide who sees a board. An open page also gets its next token from this view."""
-    if not (team := request.user.teams.filter(id=id).first()):
-        return render(request, "404.html", status=404)
+def not_found(request: HttpRequest) -> HttpResponse:
+    """With DEBUG, `Http404` would show a page for developers."""
+    return render(request, "404.html", status=404)
+
+
+def for_members(view: Callable[..., HttpResponse]) -> Callable[..., HttpResponse]:
+    """Pass the team of the address to a view, if the user is a member."""
+
+    @wraps(view)
+    @never_cache
+    def checked(request: HttpRequest, id: int, **values: Any) -> HttpResponse:
+        team = request.user.teams.filter(id=id).first()
+        return view(request, team, **values) if team else not_found(request)
+
+    return checked
+
+
+@for_members
+def team(request: HttpRequest, team: Team, card: int | None = None) -> HttpResponse:
+    """The board, perhaps with an open card. An open page gets its next tokens from this view."""
     invitation = urljoin(settings.APP_URL.geturl(), reverse("join", args=[team.invitation]))
     info = {"name": request.user.username, "issued": time.time()}
-    context = {"team": team, "invitation": invitation, "info": info}
-    context["job"] = Report.objects.filter(team=team).values_list("job", flat=True).first()
+    context = {"team": team, "card": card, "invitation": invitation, "info": info}
     return render(request, "teams/team.html", context)
 
 
+@for_members
+def export(request: HttpRequest, team: Team) -> HttpResponse:
+    cards = list(team.card_set.order_by("id").values("id", "title", "stage"))
+    headers = {"content-disposition": 'attachment; filename="cards.json"'}
+    return JsonResponse({"cards": cards}, headers=headers)
+
+
+@for_members
+def photo(request: HttpRequest, team: Team, key: UUID) -> HttpResponse:
+    """A private file. The upload has checked that it is a PNG or a JPEG."""
+    if not (profile := Profile.objects.filter(user__teams=team, photo_key=key).first()):
+        return not_found(request)
+    return HttpResponse(profile.photo, content_type=profile.photo_type)
+
+
 def join(request: HttpRequest, invitation: UUID) -> HttpResponse:
-    team = get_object_or_404(Team, invitation=invitation)
+    if not (team := Team.objects.filter(invitation=invitation).first()):
+        return not_found(request)
     if request.method == "POST":
         add_member(team, request.user)
         return redirect(team)
@@ -99,9 +134,9 @@ def add_member(team: Team, user: User) -> None:
 
 
 @require_POST
-def leave(request: HttpRequest, id: int) -> HttpResponse:
-    team = get_object_or_404(request.user.teams, id=id)
+@for_members
+def leave(request: HttpRequest, team: Team) -> HttpResponse:
     with ending_access(request.user.pk, [team.namespace]):
         team.members.remove(request.user)
-        Team.objects.filter(id=id).update(invitation=uuid4())  # The user knows the old link.
+        Team.objects.filter(id=team.pk).update(invitation=uuid4())  # The user knows the old link.
     return redirect("home")

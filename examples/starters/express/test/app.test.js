@@ -21,6 +21,7 @@ const { assistant } = await import('../assistant.js');
 const { board, newCard } = await import('../board.js');
 const { sql } = await import('../db.js');
 const { jobs } = await import('../jobs.js');
+const { pane } = await import('../pane.js');
 const { profile } = await import('../profile.js');
 const { report } = await import('../report.js');
 const { storage } = await import('../uploads.js');
@@ -57,6 +58,22 @@ async function member(username) {
   return { visit, path, text, user, args: { team } };
 }
 
+/** Adds a card to a member's team, and returns its id. */
+async function addCard({ user, args }, title) {
+  await (await newCard.test(user, args)).submit('add', { title });
+  return (await sql`SELECT max(id) AS id FROM cards`)[0].id;
+}
+
+const openBoard = ({ user, args }) => board.test(user, args, { query: '' });
+const openCard = ({ user, args }, id) => pane.test(user, { ...args, id });
+const linkOf = ({ text }) => /\/invite\/[\w-]+/.exec(text)[0];
+
+test('double click creates one team', async () => {
+  const { visit } = await member('dan');
+  const [one, other] = await Promise.all([1, 2].map(() => visit('/', { team: 'Twice' })));
+  assert.deepEqual([one.status, one.path], [200, other.path]);
+});
+
 test('login needs the password and stays on this site', async () => {
   await member('ann');
   const visit = await browser();
@@ -73,13 +90,12 @@ test('only invited users see a board', async () => {
   assert.match(bob.text, /<h1>&lt;i&gt;bob/);
   assert.equal((await eve.visit(bob.path)).status, 404);
   assert.equal((await eve.visit('/invite/guess', {})).status, 404);
-  const { status, path } = await eve.visit(/\/invite\/[\w-]+/.exec(bob.text)[0], {});
+  const { status, path } = await eve.visit(linkOf(bob), {});
   assert.deepEqual([status, path], [200, bob.path]);
 });
 
 test('leaving renews the invitation of that team', async () => {
   const [gus, fay] = [await member('gus'), await member('fay')];
-  const linkOf = ({ text }) => /\/invite\/[\w-]+/.exec(text)[0];
   await fay.visit(linkOf(gus), {});
   await fay.visit(`${gus.path}/leave`, {});
   assert.equal((await fay.visit(linkOf(gus), {})).status, 404);
@@ -98,9 +114,22 @@ test('repeated job adds one card', async () => {
 
 test('report job sends progress and counts the cards', async () => {
   const { user, args } = await member('uma');
-  await (await newCard.test(user, args)).submit('add', { title: 'Rice' });
+  await addCard({ user, args }, 'Rice');
   assert.deepEqual((await jobs.testJob('default', 'report', args)).progress, [100]);
   assert.match((await report.test(user, args)).html, /1 to do, 0 doing, 0 done/);
+});
+
+test('second window follows the report and the assistant', async (t) => {
+  const { user, args } = await member('sam');
+  t.mock.method(timers, 'setTimeout', async () => {});
+  for (const [part, event] of [[report, 'build'], [assistant, 'ask'], [assistant, 'stop']]) {
+    const [first, second] = [await part.test(user, args), await part.test(user, args)];
+    const { topics } = await second.render();
+    messages.resetCalls();
+    await capturePieces(() => first.submit(event, { question: 'Why' }));
+    assert.ok(topics.includes(messages.calls[0].arguments[0]));
+    assert.deepEqual(await second.render(), await first.render());
+  }
 });
 
 test('health needs no login', async () => {
@@ -113,9 +142,6 @@ test('form checks the title and adds a card', async () => {
   const form = await newCard.test(user, args);
   await form.change('check', { title: '' }, { unused: ['title'] });
   assert.equal(form.state.error, '');
-  await form.change('check', { title: 'deleted without a connection' });
-  await form.change('recover', { title: '' });
-  assert.deepEqual(form.state, { error: '' });
   await form.change('check', { title: 'a'.repeat(81) });
   assert.match(form.html, /at most 80/);
   messages.resetCalls();
@@ -125,11 +151,11 @@ test('form checks the title and adds a card', async () => {
   }
   const message = ['board', {}, { namespace: `team-${args.team}` }];
   assert.deepEqual(messages.calls.map((call) => call.arguments), [message]);
-  assert.match((await board.test(user, args)).html, /&lt;b&gt;Milk/);
+  assert.match((await openBoard({ user, args })).html, /&lt;b&gt;Milk/);
 });
 
-test('profile needs the password and a real photo', async () => {
-  const { user, args } = await member('pia');
+test('profile needs the password, and only the team gets its photo', async () => {
+  const { user, args, visit, path } = await member('pia');
   const page = await profile.test(user, args);
   const png = Buffer.from('89504e470d0a1a0a00', 'hex');
   const fileOf = (bytes) => new File([bytes], 'me.png', { type: 'image/png' });
@@ -137,11 +163,15 @@ test('profile needs the password and a real photo', async () => {
   assert.match((await page.submit('save', { ...form, password: 'other' })).html, /Wrong password/);
   assert.ok(page.kept);
   await assert.rejects(page.submit('save', { ...form, photo: fileOf('text') }), /bad_file_type/);
-  assert.match((await page.submit('save', form)).html, /&lt;b&gt;Hi.*me\.png/s);
+  assert.match((await page.submit('save', form)).html, /&lt;b&gt;Hi/);
   assert.deepEqual(page.flashes, ['Profile saved.']);
   await page.submit('save', { ...form, photo: undefined });
-  const [{ photo }] = await sql`SELECT photo FROM profiles WHERE owner = ${user}`;
-  assert.deepEqual(Buffer.from(photo), png);
+  const [photo] = /\/photos\/[\w-]+/.exec(page.html);
+  assert.equal((await visit(path + photo)).text, String(png));
+  const eva = await member('eva');
+  for (const address of [path + photo, eva.path + photo, `${path}/export`]) {
+    assert.equal((await eva.visit(address)).status, 404);
+  }
 });
 
 test('storage keeps an upload until its deletion', async () => {
@@ -157,15 +187,16 @@ test('answer streams to its user until a stop', async (t) => {
   const page = await assistant.test(amy.user, amy.args);
   async function ask() {
     const pieces = await capturePieces(() => page.submit('ask', { question: 'Why' }));
-    return pieces.text(`lv:answer:${page.state.answer}`);
+    return pieces.text((await page.render()).topics.at(-1));
   }
   const pause = t.mock.method(timers, 'setTimeout', async () => {}).mock;
   assert.match(await ask(), /^You asked: Why\. 1 2 .* 60$/);
   assert.match((await amy.visit(amy.path)).text, /<div id="answer">You asked.* 60</);
-  const { text } = await ben.visit(/\/invite\/[\w-]+/.exec(amy.text)[0], {});
+  const { text } = await ben.visit(linkOf(amy), {});
   assert.match(text, /<div id="answer"><\/div>/);
-  pause.mockImplementation(() => page.send('stop'));
-  assert.equal(await ask(), 'You asked: Why. 1 2 3 4 5');
+  pause.mockImplementationOnce(() => page.send('stop'), pause.callCount() + 3);
+  assert.equal(await ask(), 'You asked: Why. 1 2 3');
+  assert.match(page.html, /"answer">You asked: Why\. 1 2 3</);
 });
 
 test('failed model ends the answer', async (t) => {
@@ -186,28 +217,60 @@ test('restart ends a running answer', async () => {
   assert.equal(messages.calls.at(-1).arguments[0], `lv:answer:${id}`);
 });
 
-test('members move and delete only their cards', async () => {
+test('search keeps the order, and links keep both', async () => {
+  const ute = await member('ute');
+  for (const title of ['Oak 100%', 'Nest 100', 'Rye 100%']) await addCard(ute, title);
+  const page = await openBoard(ute);
+  await page.patch('?sort=title');
+  await page.change('search', { q: '0%' });
+  assert.match(page.html, /\?q=0%25&amp;sort=title">Oak.*Rye/s);
+  assert.doesNotMatch(page.html, /Nest/);
+});
+
+test('editor renames its card', async () => {
+  const eda = await member('eda');
+  const [id] = [await addCard(eda, 'Seeds'), await addCard(eda, 'Nest')];
+  const page = await openBoard(eda);
+  assert.equal((await page.send(`Editor:${id}/toggle`)).html.match(/name="title"/g).length, 1);
+  assert.match((await page.submit(`Editor:${id}/save`, { title: '' })).html, /Write a title/);
+  assert.match((await page.submit(`Editor:${id}/save`, { title: 'Nuts' })).html, />Nest<.*>Nuts</s);
+  assert.deepEqual(page.components, {});
+});
+
+test('picker assigns only members', async () => {
+  const [ria, rob, roy] = [await member('ria'), await member('rob'), await member('roy')];
+  await rob.visit(linkOf(ria), {});
+  const page = await openCard(ria, await addCard(ria, 'Seeds'));
+  await page.change('Picker/search', { text: 'RO' });
+  assert.deepEqual(page.html.match(/>r..<\/button/g), ['>rob</button']);
+  assert.match((await page.send('Picker/choose', { id: rob.user })).html, /"assignee">\s*rob/);
+  assert.doesNotMatch((await page.send('Picker/choose', { id: roy.user })).html, /"assignee"/);
+});
+
+test('members change only their cards', async () => {
   const [kim, joe] = [await member('kim'), await member('joe')];
-  await (await newCard.test(kim.user, kim.args)).submit('add', { title: 'Tea' });
-  const [{ id: card }] = await sql`SELECT id FROM cards WHERE title = 'Tea'`;
-  const [own, other] = [await board.test(kim.user, kim.args), await board.test(joe.user, joe.args)];
-  await own.send('move', { card, stage: '2' });
-  await other.send('move', { card, stage: '0' });
-  await other.send('delete', { card });
-  assert.match((await own.render()).html, /<h2>Done.*Tea/s);
-  await assert.rejects(own.send('move', { card, stage: '3' }), { code: 'invalid' });
-  await own.send('delete', { card: 'no number' });
-  assert.doesNotMatch((await own.send('delete', { card })).html, /Tea/);
+  const id = await addCard(kim, 'Tea');
+  const [own, other] = [await openCard(kim, id), await openCard(joe, id)];
+  await own.send('move', { stage: '2' });
+  assert.doesNotMatch((await other.send('move', { stage: '0' })).html, /Tea/);
+  await other.send('delete');
+  await assert.rejects((await openBoard(joe)).submit(`Editor:${id}/save`, { title: 'Rum' }));
+  assert.match((await openBoard(kim)).html, /<h2>Done.*Tea/s);
+  await assert.rejects(own.send('move', { stage: '3' }), { code: 'invalid' });
+  assert.doesNotMatch((await own.send('delete')).html, /Tea/);
+  assert.deepEqual(own.navigations, [kim.path]);
 });
 
 test('leaving and logout remove the user from the nodes', async () => {
   removals.resetCalls();
   const [lea, tom] = [await member('lea'), await member('tom')];
   const form = await newCard.test(lea.user, lea.args);
-  const cards = await board.test(lea.user, lea.args);
+  const id = await addCard(lea, 'Tea');
+  const [cards, card] = [await openBoard(lea), await openCard(lea, id)];
   await lea.visit(`${lea.path}/leave`, {});
   await assert.rejects(form.submit('add', { title: 'Late' }), { code: 'forbidden' });
-  for (const name of ['move', 'delete']) await assert.rejects(cards.send(name), /forbidden/);
+  await assert.rejects(cards.submit(`Editor:${id}/save`, { title: 'Late' }), /forbidden/);
+  for (const it of ['move', 'assign', 'delete']) await assert.rejects(card.send(it), /forbidden/);
   for (const [part, event] of [[profile, 'save'], [assistant, 'ask']]) {
     await assert.rejects((await part.test(lea.user, lea.args)).submit(event, {}), /forbidden/);
   }
