@@ -9,8 +9,8 @@ export const isLive = page => page.waitForFunction(() => {
   const parts = [...document.querySelectorAll("[data-phx-session]")];
   return parts.length > 0 && parts.every(part => part.classList.contains("phx-connected"));
 });
-export const seesOnline = (page, names) => until(`${names} are online`, async () => {
-  const listed = await page.locator("#online li").allTextContents();
+export const seesOnline = (page, names, list = "#online") => until(`${list} has ${names}`, async () => {
+  const listed = await page.locator(`${list} li`).allTextContents();
   return listed.length === names.length && names.every(name => listed.some(text => text.includes(name)));
 });
 
@@ -35,6 +35,7 @@ export async function addCard(page, title) {
 // Ends a user's access with a button in a second window. The first window must lose the board.
 export async function expectEnd(page, board, button) {
   const second = await page.context().newPage();
+  second.on("dialog", dialog => dialog.accept());
   await second.goto(board);
   await submit(second, () => second.click(button));
   await page.locator("#new-card").waitFor({ state: "detached" });
@@ -43,13 +44,18 @@ export async function expectEnd(page, board, button) {
   await second.close();
 }
 
+// Returns the address of the new board.
+export async function createTeam(page) {
+  await page.fill("[name=team]", "Birds");
+  await submit(page, () => page.click("#create-team"));
+  assert.match(page.url(), /\/teams\/\d+$/);
+  return page.url();
+}
+
 // Ann creates a team, and Bob joins it while her page is open. Returns the address of the board.
 export async function meet(url, ann, bob) {
   await Promise.all([enter(ann, `${url}/signup`, "ann"), enter(bob, `${url}/signup`, "bob")]);
-  await ann.fill("[name=team]", "Birds");
-  await submit(ann, () => ann.click("#create-team"));
-  const board = ann.url();
-  assert.match(board, /\/teams\/[^/]+\/?$/);
+  const board = await createTeam(ann);
   await isLive(ann);
   await bob.goto(await ann.locator("#invite").evaluate(link => link.href));
   await submit(bob, () => bob.click("#join-team"));

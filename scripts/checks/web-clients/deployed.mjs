@@ -39,8 +39,12 @@ const steps = {
   },
   async change() {
     const id = await ann.locator(".card").first().getAttribute("id");
-    await ann.click(`#${id} [phx-click=move]`);
-    await bob.click(`.column:nth-child(2) #${id} [phx-click=delete]`);
+    for (const page of pages) await page.click(`#${id} a`);
+    await seesOnline(ann, ["ann", "bob"], "#viewers");
+    await ann.click("#stages button:nth-child(2)");
+    await shows(bob, `.column:nth-child(2) #${id}`);
+    bob.once("dialog", dialog => dialog.accept());
+    await bob.click("#delete");
     await ann.locator(`#${id}`).waitFor({ state: "detached" });
   },
   leave: () => expectEnd(bob, bob.url(), "#leave-team"),

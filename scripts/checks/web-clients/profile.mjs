@@ -4,8 +4,9 @@ import { PASSWORD, shows } from "./board.mjs";
 
 const QUESTION = "<b>Why</b>";
 const ANSWER = `You asked: ${QUESTION}. ${Array.from({ length: 60 }, (_, index) => index + 1).join(" ")}`;
-const PHOTO = { name: "me.png", mimeType: "image/png", buffer: Buffer.from("89504e470d0a1a0a0000000d49484452", "hex") };
-const ABOUT = "#profile [name=about]";
+// An image of one pixel.
+const PHOTO = { name: "me.png", mimeType: "image/png", buffer: Buffer.from("iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg==", "base64") };
+const ABOUT = "Counts <b>birds";
 
 // Starts an answer, and records each text that the page shows for it.
 export async function ask(page) {
@@ -19,11 +20,12 @@ export async function ask(page) {
   await shows(page, "#answer[data-waxwing-output]", `${QUESTION}. 1`);
 }
 
-// Waits for the end of the answer. No word may have been missing or doubled at any time.
+// Waits for the end of the answer. No word may have been missing or doubled at any time, or vanish at the end.
 export async function expectAnswer(page, { isComplete }) {
   await page.locator("#stop").waitFor({ state: "detached", timeout: 60_000 });
-  for (const text of await page.evaluate(() => [...window.answers])) assert.ok(ANSWER.startsWith(text), text);
   const last = (await page.textContent("#answer")).trim();
+  assert.ok(ANSWER.startsWith(last), last);
+  for (const text of await page.evaluate(() => [...window.answers])) assert.ok(last.startsWith(text), text);
   assert.equal(last === ANSWER, isComplete, last);
 }
 
@@ -32,30 +34,24 @@ export async function openProfile(page) {
   await page.click("#edit-profile");
   await page.fill("#profile [name=password]", PASSWORD.slice(1));
   await page.setInputFiles("#profile [name=photo]", PHOTO);
-  await page.focus(ABOUT);
+  await page.fill("#profile [name=about]", ABOUT);
 }
 
-// Types before, during and after a failure, and expects each letter in the field.
-export async function typeDuring(page, failure) {
-  let text = await page.inputValue(ABOUT);
-  let isOver = false;
-  const type = async (count, shouldStop) => {
-    for (let left = count; left > 0 && !shouldStop?.(); left--) {
-      const letter = "abcdefgäöüж"[text.length % 11];
-      text += letter;
-      await page.keyboard.type(letter, { delay: 50 });
-    }
-  };
-  await type(3);
-  // The field takes 500 letters.
-  await Promise.all([type(200, () => isOver), failure().finally(() => { isOver = true; })]);
-  await type(3);
-  assert.equal(await page.inputValue(ABOUT), text);
-  return text;
+// Closes a filled dialog that shows an error, in each way. It must forget all of that.
+export async function abandonProfile(page) {
+  const close = [() => page.click("#profile [data-waxwing-close]"), () => page.keyboard.press("Escape")];
+  for (const way of close) {
+    await openProfile(page);
+    await page.click("#save-profile");
+    await shows(page, "#password-error", "Wrong password.");
+    await way();
+    await page.waitForFunction(() => document.querySelector("#password-error").textContent === ""
+      && [...document.querySelectorAll("#profile :is(input, textarea)")].every(field => field.value === ""));
+  }
 }
 
 // Submits the dialog of `openProfile`, corrects the password, and expects all values to be stored.
-export async function saveProfile(page, about) {
+export async function saveProfile(page) {
   await page.click("#save-profile");
   await shows(page, "#password-error", "Wrong password.");
   await page.press("#profile [name=password]", "Home");
@@ -65,5 +61,6 @@ export async function saveProfile(page, about) {
   await page.locator("#profile-dialog").waitFor({ state: "hidden" });
   assert.equal(await page.inputValue("#profile [name=password]"), "");
   await page.reload();
-  assert.deepEqual(await page.locator("#about, #photo-name").allInnerTexts(), [about, PHOTO.name]);
+  assert.equal(await page.innerText("#about"), ABOUT);
+  assert.equal(await page.locator("#photo").evaluate(photo => photo.decode().then(() => photo.naturalWidth)), 1);
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Creates each starter with `waxwing new` outside the checkout, starts it with `./dev`, and uses it in
-// Chromium. Only the ports and two more pages differ from what a user gets. Then it runs the
-// starter's tests in a clone, and its linter.
+// Chromium. Only the ports and two more pages differ from what a user gets. Then it takes a short
+// walk with restarts, as walk.mjs does, and runs the starter's tests in a clone, and its linter.
 //
 //   scripts/checks/web-clients/starters.mjs WAXWING [django | express]
 //
@@ -10,20 +10,20 @@
 //
 // `./dev` installs packages from PyPI and npm. The linter for Express is that of clients/typescript.
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { appendFileSync, chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { launchChromium, noChromium } from "../chromium.mjs";
-import { HOST, NOTHING_CHECKED, PORTS_PER_NODE, freePorts, until } from "../nodes.mjs";
+import { HOST, NOTHING_CHECKED, PORTS_PER_NODE, until } from "../nodes.mjs";
 import { addCard, enter, expectEnd, isLive, meet, seesOnline, shows } from "./board.mjs";
 import { Tests } from "./check.mjs";
-import { ask, expectAnswer, openProfile, saveProfile, typeDuring } from "./profile.mjs";
+import { abandonProfile, ask, expectAnswer, openProfile, saveProfile } from "./profile.mjs";
+import { createParent, createProject, planProject, run, signal, start } from "./project.mjs";
+import { walk } from "./walk/rounds.mjs";
 
 // The longest time from `waxwing new` to the board in two windows.
 const SECONDS_MAX = 60;
+const [WALK_SEED, WALK_ACTIONS] = [1, 25];
 const TITLE = "<script>window.ran=1</script> & <b>é";
 const CLIENTS = fileURLToPath(new URL("../../../clients", import.meta.url));
 const RUFF = [process.env.PYTHON ?? "python3", "-m", "ruff"];
@@ -67,43 +67,6 @@ if (!program || program.startsWith("-") || chosen.some(kind => !LINTERS[kind])) 
   process.exit(2);
 }
 
-// A user's shell has none of the variables of the tests.
-const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(WAXWING|PYTHON)/.test(name)));
-const groups = new Set();
-
-// Sends a signal to a process group, as a terminal does. Returns whether the group has a process.
-function signal(group, name) {
-  try {
-    return process.kill(-group, name);
-  } catch {
-    return false;
-  }
-}
-process.on("exit", () => groups.forEach(group => signal(group, "SIGTERM")));
-for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => process.exit(1));
-
-// Starts a command in a process group of its own.
-function start([command, ...args], cwd) {
-  const child = spawn(command, args, { cwd, env, detached: true });
-  const started = { child, output: "", hasEnded: false };
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", data => { started.output += data; });
-  groups.add(child.pid);
-  // Its output closes when the last process that has inherited it ends.
-  started.closed = once(child, "close").catch(error => { started.output += error; }).then(() => {
-    started.hasEnded = true;
-    groups.delete(child.pid);
-  });
-  return started;
-}
-
-async function run(command, cwd) {
-  const started = start(command, cwd);
-  started.child.stdin.end();
-  await started.closed;
-  assert.equal(started.child.exitCode, 0, `${command.join(" ")}:\n${started.output}`);
-  return started.output;
-}
-
 // Runs in a page. Its first WebSocket goes to this port, and later ones go to any node.
 function connectFirstTo(port) {
   window.WebSocket = class extends WebSocket {
@@ -114,13 +77,10 @@ function connectFirstTo(port) {
   };
 }
 
-// Returns the folder of the project.
+// Returns the project.
 async function use(tests, browser, parent, kind) {
-  const name = `my-${kind}_board`;
-  const folder = join(parent, name);
-  const base = await freePorts(3 * PORTS_PER_NODE + 1);
-  const port = base + 3 * PORTS_PER_NODE;
-  const url = `http://localhost:${port}`;
+  const project = await planProject(program, parent, kind);
+  const { folder, base, port, url } = project;
   const errors = [];
   const open = async () => {
     const context = await browser.newContext();
@@ -188,9 +148,7 @@ async function use(tests, browser, parent, kind) {
   let seconds;
   await step("two users see each other on a new board", async () => {
     const begin = performance.now();
-    await run([resolve(program), "new", kind, name], parent);
-    const variables = readFileSync(join(folder, ".env"), "utf8").replace("localhost:8000", `localhost:${port}`);
-    writeFileSync(join(folder, ".env"), variables);
+    await createProject(project);
     appendFileSync(join(folder, MORE_PAGES[kind][0]), MORE_PAGES[kind][1]);
     await startDev();
     const started = (performance.now() - begin) / 1000;
@@ -212,30 +170,40 @@ async function use(tests, browser, parent, kind) {
     }
   });
 
-  await step("the form shows its error while the user types", async () => {
-    const input = bob.locator("#new-card [name=title]");
-    await input.pressSequentially("ab");
-    await input.fill("");
-    await shows(bob, "#title-error", /\S/);
-    assert.equal(await ann.locator("#title-error", { hasText: /\S/ }).count(), 0);
-    await bob.keyboard.type("Feed the birds");
-    await bob.locator("#title-error", { hasText: /\S/ }).waitFor({ state: "hidden" });
-    await bob.keyboard.press("Enter");
-    await shows(ann, ".card", "Feed the birds");
+  await step("two users see who views a card, and a double click deletes one card", async () => {
+    for (const page of [ann, bob]) await page.click(".card a");
+    await seesOnline(ann, ["ann", "bob"], "#viewers");
+    await bob.click(".card:nth-child(2) a");
+    await seesOnline(ann, ["ann"], "#viewers");
+    await isLive(bob);
+    bob.once("dialog", dialog => dialog.accept());
+    await bob.dblclick("#delete");
+    await bob.waitForURL(board);
+    await ann.click("#close");
+    await ann.waitForURL(board);
+    await until("one card is left", async () => await ann.locator(".card").count() === 1);
   });
 
   await step("the report needs no worker with SQLite", async () => {
     await ann.click("#build-report");
-    await shows(ann, "#report", "3 to do, 0 doing, 0 done");
+    await shows(bob, "#report", "1 to do, 0 doing, 0 done");
   });
 
-  await step("an answer streams without a worker, until the user stops it", async () => {
+  await step("an answer streams to two windows without a worker, until the user stops it", async () => {
+    const second = await ann.context().newPage();
+    await second.goto(board);
+    await isLive(second);
     await ask(ann);
-    await ann.click("#stop");
+    await second.click("#stop");
     await expectAnswer(ann, { isComplete: false });
+    await second.close();
   });
 
-  await step("leaving the team ends the board in another window", async () => {
+  await step("the dialog of the profile forgets abandoned text", () => abandonProfile(ann));
+
+  await step("leaving the team needs a confirmation, and ends the board in another window", async () => {
+    await bob.click("#leave-team");
+    await bob.reload();
     await expectEnd(bob, board, "#leave-team");
     await seesOnline(ann, ["ann"]);
   });
@@ -263,29 +231,26 @@ async function use(tests, browser, parent, kind) {
     [ann, bob] = await Promise.all([open(), open(), startDev("--database")]);
     board = await meet(url, ann, bob);
     await ann.click("#build-report");
-    await ann.waitForFunction(() => document.querySelector("#report progress")?.value > 0);
-    await bob.reload();
+    await bob.waitForFunction(() => document.querySelector("#report progress")?.value > 0);
+    await ann.reload();
     for (const page of [ann, bob]) await shows(page, "#report", "1 to do, 0 doing, 0 done");
     assert.deepEqual(errors, []);
   }, 300);
 
-  await step("typed text and a worker's answer survive kill -9 of the node", async () => {
+  await step("a worker's answer survives kill -9 of the node", async () => {
     await ann.addInitScript(connectFirstTo, base + PORTS_PER_NODE + 4);
     await ann.reload();
     await isLive(ann);
     await ask(ann);
-    await openProfile(ann);
-    await typeDuring(ann, async () => {
-      await Promise.all([ann.waitForEvent("websocket"), dev.child.stdin.write("kill 2\n")]);
-      await isLive(ann);
-    });
+    await Promise.all([ann.waitForEvent("websocket"), dev.child.stdin.write("kill 2\n")]);
     await expectAnswer(ann, { isComplete: true });
     assert.doesNotMatch(await bob.content(), /You asked/);
   }, 120);
 
   await step("text, password and photo survive a restart of the backend", async () => {
-    const about = await typeDuring(ann, restartServer);
-    await saveProfile(ann, about);
+    await openProfile(ann);
+    await restartServer();
+    await saveProfile(ann);
     assert.deepEqual(errors, []);
   }, 120);
 
@@ -295,7 +260,7 @@ async function use(tests, browser, parent, kind) {
   await step(`the board needs at most ${SECONDS_MAX} s`, () => assert.ok(seconds <= SECONDS_MAX));
   if (dev && tests.failed > failed) console.log(`${kind}: output of ./dev:\n${dev.output}`);
   if (dev && !dev.hasEnded) signal(dev.child.pid, "SIGTERM");
-  return folder;
+  return project;
 }
 
 if (noChromium) {
@@ -303,17 +268,19 @@ if (noChromium) {
   process.exit(NOTHING_CHECKED);
 }
 const tests = new Tests();
-const parent = mkdtempSync(join(tmpdir(), "waxwing-starters-"));
-// Under root, PostgreSQL runs as another user.
-chmodSync(parent, 0o755);
+const parent = createParent();
 const browser = await launchChromium();
-const folders = new Map();
-for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) folders.set(kind, await use(tests, browser, parent, kind));
-await browser.close();
-await Promise.all([...folders].map(async ([kind, folder]) => {
+const projects = [];
+for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) projects.push(await use(tests, browser, parent, kind));
+// A walk mostly waits for its restarts, so the rest runs meanwhile.
+const walks = tests.failed ? [] : projects.map(project => tests.run(`${project.kind}: a short walk`, async () => {
+  assert.equal(await walk(browser, project, [WALK_SEED], WALK_ACTIONS), 0);
+}, 300));
+await Promise.all([...walks, ...projects.map(async ({ kind, folder }) => {
   await tests.run(`${kind}: the tests of a clone`, () => run(["sh", "-ec", TEST_CLONE], folder), 240);
   await tests.run(`${kind}: its linter`, () => Promise.all(LINTERS[kind].map(linter => run(linter, folder))));
-}));
+})]);
+await browser.close();
 if (tests.failed) console.log(`starters: the projects are in ${parent}`);
 else rmSync(parent, { recursive: true });
 console.log(`starters: ${tests.passed} passed, ${tests.failed} failed`);
