@@ -17,6 +17,9 @@ use waxwing_config::Config;
 use waxwing_rights::development::HANDLER_SECRET;
 use waxwing_rights::handler::{Handler, RawHandler};
 
+/// The backend reads this event, and closes the connection like a process that ends.
+pub(crate) const DIE: &str = "die";
+
 pub(crate) struct Backend {
     address: SocketAddr,
     calls: Arc<Mutex<Vec<Value>>>,
@@ -80,6 +83,9 @@ impl Backend {
                 }
                 let call: Value = serde_json::from_slice(&body).unwrap();
                 kept.lock().unwrap().push(call.clone());
+                if call["event"] == DIE {
+                    std::panic::resume_unwind(Box::new(()));
+                }
                 let (status, body) = answer(call).await;
                 (StatusCode::from_u16(status).unwrap(), body)
             }

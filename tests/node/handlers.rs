@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use waxwing_node::NodeHandle;
 use waxwing_runtime::supervise::Clock;
 
-use crate::backend::Backend;
+use crate::backend::{Backend, DIE};
 use crate::web::{start, token};
 
 const PAGES: usize = 50;
@@ -78,6 +78,17 @@ async fn restart_of_handler_disconnects_no_client() {
     expect_recovery(&node, &mut pages).await;
     assert!(backend.calls("join").is_empty(), "a page has joined again");
     new.join("room").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn event_without_answer_is_not_repeated() {
+    let backend = Backend::start(|_| async { (200, json!({})) });
+    let node = start(|config| backend.use_in(config)).await;
+    let mut page = Browser::connect(&node, &token("ann")).await;
+    page.join("room").await;
+    page.send(json!([null, "2", "room", DIE, {}]).to_string()).await;
+    assert_eq!(page.json().await[4]["response"]["reason"], "handler_no_answer");
+    assert_eq!(backend.calls("event").len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -215,12 +215,17 @@ async fn respond(database: Arc<Database>, call: Value) -> (u16, Vec<u8>) {
 }
 
 /// The payload of the event `answer` becomes part of the answer. So does `args.answer` in a render,
-/// from the version `args.from` on. `args.bytes` adds text that is different in each version.
+/// from the version `args.from` on. `args.bytes` adds text that is different in each version. With
+/// `args.follows`, the state is the query, and `track` is its `room`.
 fn answer(call: &Value, version: u64) -> Value {
     let (args, mut state) = (&call["args"], call["state"].clone());
     let mut changes = json!({});
     match (call["type"].as_str().unwrap(), call["event"].as_str()) {
         ("live_render", _) if version < args["from"].as_u64().unwrap_or(0) => {}
+        _ if args["follows"] == true => {
+            state = call.get("query").cloned().unwrap_or(state);
+            changes = json!({ "topics": ["room:1", "room:2"] });
+        }
         ("live_render", _) => changes = args.get("answer").cloned().unwrap_or(changes),
         ("live_url", _) => state["query"] = call["query"].clone(),
         (_, Some("add")) => state["count"] = json!(state["count"].as_u64().unwrap() + 1),
@@ -232,10 +237,13 @@ fn answer(call: &Value, version: u64) -> Value {
     let words = (0..args["bytes"].as_u64().unwrap_or(0) / 16).map(|_| random.draw());
     let text: String = words.map(|word| format!("{word:016x}")).collect();
     let mut view = json!({ "state": state, "data": version, "text": format!("Grüße 🐦 {text}") });
-    for member in ["namespace", "user", "info", "name", "args", "people", "people_count"] {
+    for member in ["namespace", "user", "info", "name", "args", "track", "people", "people_count"] {
         view[member] = call[member].clone();
     }
     let mut answer = json!({ "html": view.to_string(), "state": state });
     merge(&mut answer, changes);
+    if args["follows"] == true {
+        answer["track"] = state["room"][0].clone();
+    }
     answer
 }

@@ -161,7 +161,14 @@ pub(crate) fn call_of(row: &Row, now_ms: u64) -> Call {
     let trace: Option<Json<'_>> = row.get("state");
     let body = traceparent::with_member(body, trace.map(|json| json.0.trim_matches('"')));
     let id = format!("job_{job}").into();
-    Call { id, kind: "job", body: body.into(), needs_body: true, goes_alone: false }
+    Call {
+        id,
+        kind: "job",
+        body: body.into(),
+        needs_body: true,
+        goes_alone: false,
+        may_repeat: true,
+    }
 }
 
 /// The time limit and the length of lists of the job's queue.
@@ -177,7 +184,14 @@ pub(crate) fn probe_with(namespace: &str, time_ms: u64, others: &str) -> Call {
     let body = format!(
         r#"{{"id":"{id}","type":"probe","time":{time_ms},"namespace":{namespace},"topic":"","client":"","payload":{{}}{others}}}"#
     );
-    Call { id, kind: "probe", body: body.into(), needs_body: false, goes_alone: false }
+    Call {
+        id,
+        kind: "probe",
+        body: body.into(),
+        needs_body: false,
+        goes_alone: false,
+        may_repeat: true,
+    }
 }
 
 const fn status_of(error: &RequestError) -> Option<u16> {

@@ -232,7 +232,14 @@ impl Run {
             r#"{{"id":"event_{job}","namespace":{namespace},"topic":{topic},"attempt":{attempt},"time":{time},"state":{state},"version":{version},{others}"#
         );
         let (id, body) = (format!("event_{job}").into(), traceparent::with_member(body, trace));
-        Call { id, kind: "event", body: body.into(), needs_body: true, goes_alone: false }
+        Call {
+            id,
+            kind: "event",
+            body: body.into(),
+            needs_body: true,
+            goes_alone: false,
+            may_repeat: true,
+        }
     }
 
     /// Takes the answer to `call`, or the failure of its request. A failed event ends the run, and

@@ -313,6 +313,7 @@ mod tests {
             body: "{}".into(),
             needs_body: kind != "leave",
             goes_alone: false,
+            may_repeat: true,
         }
     }
 

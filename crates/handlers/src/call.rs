@@ -110,6 +110,7 @@ impl Participant {
             body: body.into(),
             needs_body: purpose != Purpose::Leave,
             goes_alone: false,
+            may_repeat: matches!(purpose, Purpose::Join { .. } | Purpose::Leave),
         }
     }
 

@@ -12,6 +12,7 @@ pub fn answer(input: &[u8]) -> Option<String> {
         body: "{}".into(),
         needs_body: true,
         goes_alone: false,
+        may_repeat: true,
     };
     let answers = parse(input, &[call], false).ok()?;
     Some(format!("{answers:?}"))

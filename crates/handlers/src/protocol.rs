@@ -150,6 +150,7 @@ mod tests {
                 body: "{}".into(),
                 needs_body: true,
                 goes_alone: false,
+                may_repeat: true,
             };
             let answered = backend.call(&handler, channel.clone(), call, None);
             async move { (answered.await.unwrap_err(), clock.now().as_millis() / 1_000) }

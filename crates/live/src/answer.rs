@@ -6,8 +6,8 @@
 //! - An address in an answer can't run a script.
 
 use bytes::Bytes;
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use waxwing_handlers::{Answer, ClientEffect, HandlerError, PublishEffect, split_answers};
@@ -25,6 +25,8 @@ pub(crate) struct Rendered {
     pub(crate) html: Option<String>,
     pub(crate) title: Option<String>,
     pub(crate) topics: Option<Vec<String>>,
+    /// The topic in which the user is online, or none. Only an answer with `topics` sets it.
+    pub(crate) track: Option<Option<String>>,
     pub(crate) redirect: Option<String>,
     /// A JSON object. A render has neither this nor the further members.
     pub(crate) state: Option<Box<str>>,
@@ -49,6 +51,8 @@ struct RawAnswer<'a> {
     title: Option<&'a RawValue>,
     #[serde(borrow)]
     topics: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "also_null")]
+    track: Option<&'a RawValue>,
     #[serde(borrow)]
     redirect: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -59,6 +63,10 @@ struct RawAnswer<'a> {
     replace: Option<&'a RawValue>,
     #[serde(borrow)]
     render: Option<&'a RawValue>,
+}
+
+fn also_null<'a, D: Deserializer<'a>>(member: D) -> Result<Option<&'a RawValue>, D::Error> {
+    Deserialize::deserialize(member).map(Some)
 }
 
 /// Reads the answers to a request. An error completes the sentence "the answer …", and contains no
@@ -90,6 +98,11 @@ fn answer(value: &RawValue, is_render: bool) -> Result<LiveAnswer, String> {
             raw.topics,
             |topics: &Vec<String>| topics.len() <= TOPICS_MAX,
             "needs a list of up to 32 texts as topics",
+        )?,
+        track: member(
+            raw.track,
+            |_| raw.topics.is_some(),
+            "needs text or null as track, and topics beside it",
         )?,
         redirect: member(
             raw.redirect,
@@ -198,6 +211,8 @@ mod tests {
             (r#"{"html":"\ud800"}"#, "UTF-8"),
             (r#"{"html":"","state":[1]}"#, "as state"),
             (r#"{"html":"","topics":"a"}"#, "as topics"),
+            (r#"{"html":"","topics":[],"track":7}"#, "as track"),
+            (r#"{"html":"","track":null}"#, "topics beside it"),
             (r#"{"redirect":"javascript:alert(1)"}"#, "redirect"),
             (r#"{"html":"","url":"/other"}"#, "url"),
             (r#"{"html":"","effects":[{"type":"publish","event":"e"}]}"#, "needs a topic"),

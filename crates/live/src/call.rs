@@ -88,6 +88,8 @@ struct CallBody<'a> {
     args: Option<&'a RawValue>,
     state: Option<&'a RawValue>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    track: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     people: Option<Vec<Person<'a>>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     people_count: Option<u64>,
@@ -143,6 +145,7 @@ impl Subject<'_> {
             name: &view.name,
             args: json(&view.args),
             state: json(&view.state),
+            track: view.track.as_deref(),
             people: presences.map(people),
             people_count: presences.map(|page| page.count.keys as u64),
             user,
@@ -150,7 +153,8 @@ impl Subject<'_> {
             event,
         };
         let body = serde_json::to_string(&members).expect("texts and JSON can be encoded");
-        Call { id, kind, body: body.into(), needs_body: true, goes_alone: false }
+        let may_repeat = event.and_then(PageEvent::name).is_none();
+        Call { id, kind, body: body.into(), needs_body: true, goes_alone: false, may_repeat }
     }
 }
 

@@ -92,8 +92,8 @@ impl Claim {
         Ok(Self { view: view.with_topics(&topics), is_shared: shared.unwrap_or_default() })
     }
 
-    /// The topic in which the user is online.
-    pub fn track(&self) -> Option<&Arc<str>> {
+    /// The topic in which the user is online, for the first state.
+    pub(crate) fn track(&self) -> Option<&Arc<str>> {
         self.view.track.as_ref()
     }
 

@@ -51,6 +51,8 @@ struct RawEvent<'a> {
     event: String,
     form_key: Option<String>,
     used: Option<Vec<String>>,
+    /// The query of the page's address. Only our script sends it.
+    query: Option<String>,
     #[serde(borrow)]
     value: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -60,7 +62,7 @@ struct RawEvent<'a> {
 impl PageEvent {
     /// Reads the payload of the message `event`.
     pub fn parse(payload: &[u8]) -> Result<Self, PartError> {
-        let RawEvent { r#type, event, form_key, used, value, meta } =
+        let RawEvent { r#type, event, form_key, used, query, value, meta } =
             serde_json::from_slice(payload)
                 .map_err(|_| PartError::InvalidEvent("it must be an object with the text event"))?;
         if !(1..=NAME_LEN_MAX).contains(&event.len()) {
@@ -70,10 +72,12 @@ impl PageEvent {
         let text = |value: &RawValue| serde_json::from_str::<String>(value.get()).ok();
         let target = meta.remove(TARGET).and_then(text);
         let meta = to_raw_value(&meta).ok();
+        let query = query.as_deref().map(fields).transpose()?;
         if r#type.as_deref() != Some("form") {
             return Ok(Self {
                 event,
                 payload: value.map(ToOwned::to_owned).or(meta),
+                query,
                 ..Self::default()
             });
         }
@@ -95,6 +99,7 @@ impl PageEvent {
             form: Some(form),
             target,
             unused: Some(unused),
+            query,
             used,
             form_key,
             ..Self::default()
@@ -169,6 +174,14 @@ mod tests {
             (
                 json!({ "type": "form", "event": "a", "value": "", "used": ["box"] }),
                 json!({ "event": "a", "payload": {}, "form": {}, "unused": [], "used": ["box"] }),
+            ),
+            (
+                json!({ "type": "click", "event": "a", "query": "q=%C3%96" }),
+                json!({ "event": "a", "payload": {}, "query": { "q": ["Ö"] } }),
+            ),
+            (
+                json!({ "type": "form", "event": "a", "value": "", "query": "" }),
+                json!({ "event": "a", "payload": {}, "form": {}, "unused": [], "query": {} }),
             ),
             (json!({ "type": "hook", "event": "ask" }), json!({ "event": "ask", "payload": {} })),
             (

@@ -43,8 +43,14 @@ pub fn claim(input: &[u8]) -> Option<String> {
 
 /// The answer to a render, to an event, or to a list of both.
 pub fn answer(input: &[u8]) -> Option<String> {
-    let call =
-        |kind| Call { id: "".into(), kind, body: "{}".into(), needs_body: true, goes_alone: false };
+    let call = |kind| Call {
+        id: "".into(),
+        kind,
+        body: "{}".into(),
+        needs_body: true,
+        goes_alone: false,
+        may_repeat: true,
+    };
     let calls = [RENDER, "live_event"].map(call);
     let answers = [&calls[..1], &calls[1..], &calls]
         .map(|calls| answer::parse(input, calls, calls.len() > 1).ok());

@@ -114,6 +114,40 @@ pub struct Part {
     open_events: Arc<()>,
 }
 
+/// The topic in which a part lists its user as online.
+#[derive(Debug)]
+pub enum Track {
+    /// The first render will name it.
+    Unknown,
+    Known(Option<Arc<str>>),
+}
+
+impl Track {
+    /// The claim has the topic of the first state, and a seal can have another state.
+    pub fn at_join(claim: &Claim, seal: Option<&str>) -> Self {
+        seal.map_or_else(|| Self::Known(claim.track().cloned()), |_| Self::Unknown)
+    }
+}
+
+/// A change of a part that its connection must carry out.
+#[derive(Debug)]
+pub enum PartNews {
+    /// The part lists its user in this topic, or in none.
+    Tracks(Option<Arc<str>>, NextNews),
+    Ended(PartEnd),
+}
+
+/// Receives the next `PartNews` of a part.
+#[derive(Debug)]
+pub struct NextNews(oneshot::Receiver<PartNews>);
+
+impl NextNews {
+    pub async fn receive(self) -> PartNews {
+        let lost = PartEnd { error: PartError::Lost, has_joined: true };
+        self.0.await.unwrap_or(PartNews::Ended(lost))
+    }
+}
+
 /// Why the node has ended a part.
 #[derive(Debug)]
 pub struct PartEnd {
@@ -167,12 +201,11 @@ impl LivePages {
         }))
     }
 
-    /// Adds a part. Its page receives the reply to the join after the first render. The future
-    /// completes when the part has ended, and the caller reports that to the page.
-    pub fn join(&self, join: Join) -> (Part, impl Future<Output = PartEnd> + Send + use<>) {
+    /// Adds a part. Its page receives the reply to the join after the first render.
+    pub fn join(&self, join: Join) -> (Part, NextNews) {
         let id = PartId(self.0.last_part.fetch_add(1, Ordering::Relaxed));
         let namespace = join.auth.namespace().clone();
-        let (end, ended) = oneshot::channel();
+        let (news, next) = oneshot::channel();
         let mut sites = self.0.sites.lock();
         let running = sites.get(&namespace).filter(|site| !site.is_closed()).cloned();
         let site = running.unwrap_or_else(|| {
@@ -184,10 +217,9 @@ impl LivePages {
             site
         });
         // A site ends only under this lock, or with the node.
-        let _ = site.send(Input::Join(Box::new(NewPart { id, join, end })));
+        let _ = site.send(Input::Join(Box::new(NewPart { id, join, news })));
         drop(sites);
-        let lost = PartEnd { error: PartError::Lost, has_joined: true };
-        (Part { id, site, open_events: Arc::default() }, async { ended.await.unwrap_or(lost) })
+        (Part { id, site, open_events: Arc::default() }, NextNews(next))
     }
 
     pub fn report(&self) -> LiveReport {

@@ -296,11 +296,11 @@ impl<E> Schedule<E> {
     /// The part must be outside all groups.
     fn set_view(&mut self, id: PartId, view: Arc<View>) {
         self.hold_topics(id, &view);
-        if let Some(old) =
-            self.parts.get_mut(&id).map(|part| std::mem::replace(&mut part.view, view))
-        {
-            self.release_topics(id, &old);
-        }
+        let Some(part) = self.parts.get_mut(&id) else { return };
+        // The call had the people of the old topic.
+        part.shows = part.shows.filter(|_| part.view.track == view.track);
+        let old = std::mem::replace(&mut part.view, view);
+        self.release_topics(id, &old);
     }
 
     fn next_tick(&mut self) -> Tick {
@@ -395,8 +395,8 @@ impl<E> Schedule<E> {
         parts.copied().filter(was_there).collect()
     }
 
-    /// The audience shows the result. `view` has other topics than the render's view. The group
-    /// rests until `until`.
+    /// The audience shows the result. `view` has other topics or another `track` than the render's
+    /// view. The group rests until `until`.
     pub(crate) fn rendered(&mut self, render: &Render, view: Option<View>, until: Time) {
         let (audience, view) = (self.audience(render), view.map(Arc::new));
         for id in &audience {

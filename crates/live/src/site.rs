@@ -43,7 +43,7 @@ use super::frames::{Html, HtmlId, Page};
 use super::schedule::{PartId, Pause, Schedule, ScheduleLimits, Step};
 use super::seal::Sealer;
 use super::view::View;
-use super::{Join, PartEnd, PartError, PartReport, Shared};
+use super::{Join, NextNews, PartEnd, PartError, PartNews, PartReport, Shared, Track};
 use events::{AnsweredEvent, QueuedEvent};
 use pieces::{PieceTopic, RecentRows};
 use renders::AnsweredRender;
@@ -66,7 +66,7 @@ pub(crate) enum Input {
 pub(crate) struct NewPart {
     pub(crate) id: PartId,
     pub(crate) join: Join,
-    pub(crate) end: oneshot::Sender<PartEnd>,
+    pub(crate) news: oneshot::Sender<PartNews>,
 }
 
 pub(crate) struct Site {
@@ -111,7 +111,9 @@ struct OpenPart {
     has_replay: bool,
     /// The part receives its next render, even if other parts have filled the line meanwhile.
     has_turn: bool,
-    end: oneshot::Sender<PartEnd>,
+    /// What the connection knows of the view's `track`.
+    track: Track,
+    news: oneshot::Sender<PartNews>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -236,13 +238,14 @@ impl Site {
         }
     }
 
-    fn join(&mut self, NewPart { id, join, end }: NewPart) {
+    fn join(&mut self, NewPart { id, join, news }: NewPart) {
         let Join { auth, claim, page, reference, since, seal, version } = join;
+        let track = Track::at_join(&claim, seal.as_deref());
         let mut view = claim.into_view(&auth, id);
         if let Err(error) = restore_state(&auth, &mut view, seal.as_deref())
             .and_then(|()| self.subscribe(&auth, &view))
         {
-            let _ = end.send(PartEnd { error, has_joined: false });
+            let _ = news.send(PartNews::Ended(PartEnd { error, has_joined: false }));
             return;
         }
         let join = Some(Box::new(OpenJoin { reference, version }));
@@ -256,7 +259,8 @@ impl Site {
             lacks_output: false,
             has_replay: false,
             has_turn: false,
-            end,
+            track,
+            news,
         };
         self.parts.insert(id, part);
         self.joins.insert((since + JOIN_TIME_MAX, id));
@@ -285,8 +289,21 @@ impl Site {
     fn end(&mut self, id: PartId, error: PartError) {
         self.schedule.leave(id);
         if let Some(part) = self.parts.remove(&id) {
-            let _ = part.end.send(PartEnd { error, has_joined: part.join.is_none() });
+            let has_joined = part.join.is_none();
+            let _ = part.news.send(PartNews::Ended(PartEnd { error, has_joined }));
         }
+    }
+
+    /// Lets the part's connection move its user's presence, if the view has another `track`.
+    fn report_track(&mut self, id: PartId, view: &View) {
+        let Some(part) = self.parts.get_mut(&id) else { return };
+        if matches!(&part.track, Track::Known(topic) if *topic == view.track) {
+            return;
+        }
+        part.track = Track::Known(view.track.clone());
+        let (news, next) = oneshot::channel();
+        let moved = PartNews::Tracks(view.track.clone(), NextNews(next));
+        let _ = std::mem::replace(&mut part.news, news).send(moved);
     }
 
     /// Subscribes to all topics of the view, or to none. The schedule must receive the view next.

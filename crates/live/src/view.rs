@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde_json::value::RawValue;
 
+use super::answer::Rendered;
 use super::schedule::PartId;
 
 /// Largest number of topics that a backend can name for a part.
@@ -46,12 +47,23 @@ pub(crate) enum Viewer {
 
 impl View {
     /// The same view with these topics and `track`.
-    pub(crate) fn with_topics(&self, topics: &[String]) -> Self {
+    pub(crate) fn with_topics(self, topics: &[String]) -> Self {
         let named = topics.iter().map(|topic| Arc::from(topic.as_str()));
         let mut topics: Vec<Arc<str>> = named.chain(self.track.clone()).collect();
         topics.sort_unstable();
         topics.dedup();
-        Self { topics, ..self.clone() }
+        Self { topics, ..self }
+    }
+
+    /// The view with the `topics` and `track` of an answer. `None` if both are unchanged.
+    pub(crate) fn after(&self, answer: &Rendered) -> Option<Self> {
+        let topics = answer.topics.as_ref()?;
+        let track = match &answer.track {
+            Some(track) => track.as_deref().map(Arc::from),
+            None => self.track.clone(),
+        };
+        let view = Self { track, ..self.clone() }.with_topics(topics);
+        ((&view.topics, &view.track) != (&self.topics, &self.track)).then_some(view)
     }
 }
 

@@ -63,5 +63,12 @@ pub(crate) fn call(subject: &Subject, Progress { epoch, phase }: Progress, at_ms
             with_user(event, "user_id")
         }
     };
-    Call { id, kind, body: body.to_string().into(), needs_body: false, goes_alone: false }
+    Call {
+        id,
+        kind,
+        body: body.to_string().into(),
+        needs_body: false,
+        goes_alone: false,
+        may_repeat: true,
+    }
 }

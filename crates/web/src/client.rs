@@ -48,7 +48,7 @@ use waxwing_base::types::{Namespace, Time};
 use waxwing_broker::{Attachment, DisconnectReason, EventReceiver, RequestKind};
 use waxwing_changes::ChangesError;
 use waxwing_handlers::Stay;
-use waxwing_live::PartEnd;
+use waxwing_live::PartNews;
 use waxwing_pubsub::WebForm;
 
 use super::WebInner;
@@ -195,7 +195,7 @@ enum Done {
     ChangesOpened(Box<OpenedChanges>),
     /// Has the topic and the reason, unless the client has ended the changes.
     ChangesEnded(JoinId, Option<Box<(Box<str>, ChangesError)>>),
-    PartEnded(u32, Box<PartEnd>),
+    PartNews(u32, Box<PartNews>),
     PartEvent(Box<FinishedEvent>),
     PartRenewed,
     HasRoom,
@@ -438,7 +438,7 @@ impl Client {
             Done::Answered(answered) => self.answered(*answered),
             Done::ChangesOpened(opened) => self.changes_opened(*opened),
             Done::ChangesEnded(id, Some(end)) => self.changes_ended(id, &end.0, end.1),
-            Done::PartEnded(number, end) => self.part_ended(number, &end),
+            Done::PartNews(number, news) => self.part_changed(number, *news),
             Done::PartEvent(finished) => self.part_event_finished(&finished),
             Done::PartRenewed | Done::ChangesEnded(_, None) => {}
             Done::HasRoom => self.work().is_full = false,

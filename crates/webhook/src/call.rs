@@ -5,7 +5,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
-/// A call, ready to be sent any number of times.
+/// A call, ready to be sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     pub id: Box<str>,
@@ -18,6 +18,8 @@ pub struct Call {
     /// Whether the call needs a request of its own. A repeated call may have made its last request
     /// fail, and must not harm other calls again.
     pub goes_alone: bool,
+    /// Whether the handler may receive the call twice. An event such as a payment must not repeat.
+    pub may_repeat: bool,
 }
 
 pub fn call_id(kind: &str, bytes: &[u8]) -> Box<str> {

@@ -8,8 +8,9 @@
 //! - The node connects only to the IP address that it has checked. It follows no redirects and uses
 //!   no proxy.
 //! - A connection is used again only after a complete answer.
-//! - A request is repeated once, if an idle connection from the pool ends before the answer. The
-//!   application has then probably closed it before the request.
+//! - A request that may repeat is sent again once, if a connection from the pool ends before the
+//!   answer. The application has then probably closed it before the request.
+//! - Any other request is written at most once.
 //! - `RequestError::Unreachable` means that the handler has not received the request.
 
 mod address;
@@ -37,6 +38,9 @@ use pool::Pool;
 const ANSWER_LEN_MAX: usize = 1 << 20;
 /// Longest pause that a handler can request with `Retry-After`.
 const PAUSE_MAX: Duration = Duration::from_secs(3_600);
+/// A request that can't repeat avoids connections that were idle for this long, because the server
+/// may be closing them. Gunicorn does so after 2 seconds.
+const FRESH_FOR: Duration = Duration::from_secs(1);
 const USER_AGENT: &str = concat!("waxwing/", env!("CARGO_PKG_VERSION"));
 
 /// Connections to all handlers.
@@ -80,12 +84,15 @@ impl Connections {
         let origin = Origin::of(&uri);
 
         let (mut answered, mut sent) = (None, None);
-        if let Some(mut pooled) = self.pool.take(&origin) {
+        let idle_max = if request.may_repeat { Duration::MAX } else { FRESH_FOR };
+        if let Some(mut pooled) = self.pool.take(&origin, idle_max) {
             match pooled.connection.send(http.clone()).await {
                 Ok(response) => answered = Some((pooled, response)),
-                Err(error) if error.is_parse() => return Err(broken(&error)),
                 // The connection had ended before the request.
                 Err(error) if error.is_canceled() => {}
+                Err(error) if error.is_parse() || !request.may_repeat => {
+                    return Err(broken(&error));
+                }
                 Err(error) => sent = Some(broken(&error)),
             }
         }

@@ -25,6 +25,8 @@ pub struct Request {
     pub timeout: Duration,
     /// Whether any of the calls needs the body of the answer.
     pub needs_body: bool,
+    /// Whether the handler may receive all of the calls twice.
+    pub may_repeat: bool,
 }
 
 impl Request {
@@ -50,8 +52,17 @@ impl Request {
             _ => format!("[{}]", list()),
         };
         let needs_body = calls.iter().any(|call| call.needs_body);
+        let may_repeat = calls.iter().all(|call| call.may_repeat);
         let timeout = handler.timeout();
-        Self { handler, id, at_s: at_ms / 1_000, body: body.into(), timeout, needs_body }
+        Self {
+            handler,
+            id,
+            at_s: at_ms / 1_000,
+            body: body.into(),
+            timeout,
+            needs_body,
+            may_repeat,
+        }
     }
 }
 

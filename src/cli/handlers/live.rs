@@ -9,8 +9,8 @@ use crate::cli::output::{self, counted, escape_line, line};
 use crate::cli::{Globals, Usage};
 
 /// The members of an answer that get a line each, after the HTML.
-const MEMBERS: [&str; 8] =
-    ["state", "title", "topics", "url", "redirect", "response", "publish", "push"];
+const MEMBERS: [&str; 9] =
+    ["state", "title", "topics", "track", "url", "redirect", "response", "publish", "push"];
 
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Live pages")]

@@ -9,6 +9,7 @@ use serde_json::json;
 use waxwing_runtime::supervise::Clock;
 
 use super::{RULE, Site, board, count, counter, serve, shows, token};
+use crate::backend::DIE;
 
 /// The events, and names of parts, for which the backend gives no valid answer.
 const BROKEN: [&str; 6] = ["hang", "crash", "empty", "no_json", "latin1", "huge"];
@@ -54,6 +55,14 @@ async fn failed_event_changes_nothing() {
     let version = site.write();
     assert!(page.click("crash").await.is_err());
     shows(&mut page, version).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn event_without_answer_is_not_repeated() {
+    let site = Site::start().await;
+    let mut page = site.open(&counter("ann")).await;
+    assert_eq!(page.click(DIE).await, Err("handler_no_answer".to_owned()));
+    assert_eq!(site.backend.calls("live_event").len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

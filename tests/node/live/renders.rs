@@ -188,6 +188,47 @@ async fn presence_and_gap_cause_a_render() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn presence_follows_the_state() {
+    let site = Site::start().await;
+    let viewer = |user: &str| {
+        let (args, state) = (json!({ "follows": true }), json!({ "room": ["room:1"] }));
+        token(json!({ "args": args, "state": state, "track": "room:1" }), json!({ "sub": user }))
+    };
+    let visit = async |page: &mut Page, query: &str| {
+        let link = page.push("live_patch", json!({ "url": format!("http://a/?{query}") })).await;
+        page.outcome(&link).await.unwrap();
+    };
+    let lists = async |page: &mut Page, topic: Value, users: &[&str]| {
+        let people = Vec::from_iter(users.iter().map(|key| json!({ "key": key })));
+        let fits = |page: &Page| {
+            let shown = view(page);
+            shown["track"] == topic && *shown["people"].as_array().unwrap_or(&Vec::new()) == people
+        };
+        page.until(&format!("{topic} lists {users:?}"), fits).await;
+    };
+    let (mut ann, mut bob) = (site.open(&viewer("ann")).await, site.open(&viewer("bob")).await);
+    lists(&mut bob, json!("room:1"), &["ann", "bob"]).await;
+    visit(&mut ann, "room=room:2").await;
+    lists(&mut ann, json!("room:2"), &["ann"]).await;
+    lists(&mut bob, json!("room:1"), &["bob"]).await;
+
+    // Ann's token names the first room, and her seal the second.
+    let seen = site.backend.calls("live_render").len();
+    ann.request("phx_leave", json!({})).await;
+    assert_eq!(ann.join(&viewer("ann")).await, Ok(()));
+    lists(&mut ann, json!("room:2"), &["ann"]).await;
+    for call in site.backend.calls("live_render").iter().skip(seen) {
+        assert!(call["track"] != "room:1" || call["people_count"] == 1, "{call}");
+    }
+
+    visit(&mut bob, "room=room:2").await;
+    lists(&mut ann, json!("room:2"), &["ann", "bob"]).await;
+    visit(&mut bob, "").await;
+    lists(&mut bob, Value::Null, &[]).await;
+    lists(&mut ann, json!("room:2"), &["ann"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn parts_over_live_bytes_get_complete_html() {
     let site = Site::with(&["a"], RULE, |config| config.limits.live_bytes = 1 << 20).await;
     let part = json!({ "args": { "bytes": 100 << 10 } });

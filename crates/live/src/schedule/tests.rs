@@ -198,7 +198,8 @@ impl World {
     fn answer(&mut self, began: u64, call: Call, changes_state: bool, topics: Option<&[String]>) {
         let show = |page: &mut Page| {
             assert!(page.shows.replace(began) < Some(began), "the part shows an earlier result");
-            page.view = topics.map_or_else(|| page.view.clone(), |it| page.view.with_topics(it));
+            page.view =
+                topics.map_or_else(|| page.view.clone(), |it| page.view.clone().with_topics(it));
         };
         match call {
             Call::Render(render) => {
@@ -208,7 +209,7 @@ impl World {
                     assert!(!page.has_call && !page.is_paused);
                     show(page);
                 }
-                let view = topics.map(|it| render.view.with_topics(it));
+                let view = topics.map(|it| View::clone(&render.view).with_topics(it));
                 let view = view.filter(|view| view.topics != render.view.topics);
                 self.schedule.rendered(&render, view, self.now + PAUSE);
             }

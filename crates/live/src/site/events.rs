@@ -2,8 +2,7 @@
 //!
 //! Invariants:
 //!
-//! - An event is sent again only if the backend has certainly not received it. Below this, the
-//!   HTTP client repeats a request once if a reused connection ends before the answer.
+//! - An event is sent again only if the backend has certainly not received it.
 //! - An event has its reply or its error within `REPLY_WITHIN`, if the page reads.
 //! - The messages in an answer are published before the next event begins, even if the page has
 //!   gone.
@@ -118,12 +117,13 @@ impl Site {
         if !self.parts.contains_key(&id) {
             return Err(PartError::Lost);
         }
-        let mut view = answer.topics.as_ref().map_or_else(|| old.clone(), |it| old.with_topics(it));
+        let mut view = old.after(&answer).unwrap_or_else(|| old.clone());
         view.state = answer.state.take().map_or(view.state, Arc::from);
         check_not_removed(auth, &view)?;
         let seal = || seal(&self.shared, auth, &view).ok_or(PartError::Off);
         let seal = (view.state != old.state).then(seal).transpose()?;
         self.subscribe(auth, &view)?;
+        self.report_track(id, &view);
         let html = answer.html.take().map(|text| self.html(text, answer.title.take()));
         let part = self.parts.get_mut(&id).ok_or(PartError::Lost)?;
         let diff = html

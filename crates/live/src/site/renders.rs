@@ -84,8 +84,7 @@ impl Site {
         let AnsweredRender { render, began, last_row, result } = answered;
         let (audience, now) = (self.schedule.audience(&render), self.shared.deps.clock.now());
         let checked = result.and_then(|answer| {
-            let view = answer.topics.as_ref().map(|topics| render.view.with_topics(topics));
-            let view = view.filter(|view| view.topics != render.view.topics);
+            let view = render.view.after(&answer);
             if let Some(view) = &view {
                 self.admit(&audience, view)?;
             }
@@ -102,6 +101,7 @@ impl Site {
         let (mut encoded, channel) = (Encoded::default(), &render.view.channel);
         let (mut full, mut skipped) = (Vec::new(), Vec::new());
         for &id in &audience {
+            self.report_track(id, view.as_ref().unwrap_or(&render.view));
             if html.is_some() && !self.take_turn(id) {
                 skipped.push(id);
                 continue;

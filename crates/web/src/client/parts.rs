@@ -12,8 +12,6 @@
 //! Invariant: the session has the tokens of all parts, and ends when any of them expires, is
 //! revoked or loses a topic. The parts then join again, and the node checks each token.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use serde::Deserialize;
@@ -21,7 +19,8 @@ use serde_json::{Value, json};
 use waxwing_base::types::Time;
 use waxwing_broker::{Attachment, AuthContext, BrokerError, RequestKind, check_sizes};
 use waxwing_live::{
-    Claim, Join, Page, PageEvent, Part, PartEnd, PartError, Replay, failure_response,
+    Claim, Join, NextNews, Page, PageEvent, Part, PartEnd, PartError, PartNews, Replay, Track,
+    failure_response,
 };
 
 use super::{Client, Done};
@@ -47,6 +46,7 @@ struct PartChannel {
     number: u32,
     auth: AuthContext,
     claim: Claim,
+    track: Track,
     /// The path of the page's address.
     path: Box<str>,
     stage: Stage,
@@ -155,11 +155,12 @@ impl Client {
             Err(error) => return self.refuse_part(&join, &error, false),
         };
         let path = address(payload.url.as_deref().unwrap_or_default()).0.into();
+        let track = Track::at_join(&claim, payload.seal.as_deref());
         let parts = self.parts.get_or_insert_default();
         parts.last_number = parts.last_number.wrapping_add(1);
         let (number, stage) = (parts.last_number, Stage::Waiting(Box::new(payload)));
         parts.channels.reserve_exact(1);
-        parts.channels.push(PartChannel { join, number, auth, claim, path, stage });
+        parts.channels.push(PartChannel { join, number, auth, claim, track, path, stage });
     }
 
     /// Checks the token of a part, and records its refusal.
@@ -218,9 +219,7 @@ impl Client {
         self.may_call()?;
         let PartChannel { auth, claim, .. } = &self.parts()[at];
         let (auth, claim) = (auth.clone(), claim.clone());
-        if let Some(topic) = claim.track() {
-            self.track_part(&auth, topic);
-        }
+        self.track_part(at);
         let form = self.form();
         let (Some(session), Some(parts)) = (&self.session, &mut self.parts) else { return Ok(()) };
         let PartChannel { join, path, stage, .. } = &mut parts.channels[at];
@@ -236,11 +235,30 @@ impl Client {
             wants_pieces: pieces == Some(1),
         };
         let (reference, since) = (join.reference.clone(), join.since);
-        let (part, ended) =
+        let (part, news) =
             self.shared.deps.live.join(Join { auth, claim, page, reference, since, seal, version });
         *stage = Stage::Open(part);
-        self.run(async move { Done::PartEnded(number, Box::new(ended.await)) });
+        self.follow_part(number, news);
         Ok(())
+    }
+
+    fn follow_part(&mut self, number: u32, news: NextNews) {
+        self.run(async move { Done::PartNews(number, Box::new(news.receive().await)) });
+    }
+
+    pub(super) fn part_changed(&mut self, number: u32, news: PartNews) {
+        match news {
+            PartNews::Ended(end) => self.part_ended(number, &end),
+            PartNews::Tracks(topic, next) => {
+                let Some(at) = self.parts().iter().position(|it| it.number == number) else {
+                    return;
+                };
+                self.parts_mut()[at].track = Track::Known(topic);
+                self.hide_untracked();
+                self.track_part(at);
+                self.follow_part(number, next);
+            }
+        }
     }
 
     fn use_all_tokens(&mut self) -> Result<(), Refusal> {
@@ -254,8 +272,11 @@ impl Client {
     }
 
     /// A part works without its presence, as when the quota is used up.
-    fn track_part(&mut self, auth: &AuthContext, topic: &Arc<str>) {
-        let Some(session) = &self.session else { return };
+    fn track_part(&mut self, at: usize) {
+        let (Some(session), Some(parts)) = (&self.session, &self.parts) else { return };
+        let PartChannel { auth, track: Track::Known(Some(topic)), .. } = &parts.channels[at] else {
+            return;
+        };
         let guest = auth.subject().is_none().then(|| session.session().to_string());
         let Ok(request) = own_presence(auth, topic, guest.as_deref(), b"{}") else { return };
         let key = request.key.clone();
@@ -264,10 +285,13 @@ impl Client {
         }
     }
 
-    /// Ends the presences that no part needs.
+    /// Ends the presences that no part needs. A part that joins again may need any of them.
     fn hide_untracked(&mut self) {
         let is_needed = |topic: &str| {
-            self.parts().iter().any(|it| it.claim.track().is_some_and(|track| **track == *topic))
+            self.parts().iter().any(|it| match &it.track {
+                Track::Unknown => true,
+                Track::Known(track) => track.as_deref() == Some(topic),
+            })
         };
         let ended: Vec<_> =
             self.presence_keys.keys().filter(|it| !is_needed(it)).cloned().collect();
@@ -397,7 +421,7 @@ impl Client {
 
 /// Ends of parts.
 impl Client {
-    pub(super) fn part_ended(&mut self, number: u32, PartEnd { error, has_joined }: &PartEnd) {
+    fn part_ended(&mut self, number: u32, PartEnd { error, has_joined }: &PartEnd) {
         let Some(PartChannel { join, .. }) = self.take_part(number) else { return };
         if !matches!(error, PartError::Redirect(_)) {
             self.note_refusal(&noted(RequestKind::Join, &join.topic, error));

@@ -44,7 +44,14 @@ fn words(body: &[u8]) -> Vec<String> {
 }
 
 fn call(word: &str) -> Call {
-    Call { id: word.into(), kind: "word", body: word.into(), needs_body: true, goes_alone: false }
+    Call {
+        id: word.into(),
+        kind: "word",
+        body: word.into(),
+        needs_body: true,
+        goes_alone: false,
+        may_repeat: true,
+    }
 }
 
 #[derive(Debug)]

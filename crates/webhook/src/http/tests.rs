@@ -34,9 +34,12 @@ async fn send(transport: &HttpTransport, handler: &Arc<Handler>) -> Result<Bytes
 }
 
 fn request(handler: &Arc<Handler>) -> Request {
+    Request::new(handler.clone(), &[call(true)], 1_700_000_000_000)
+}
+
+fn call(may_repeat: bool) -> Call {
     let body = str::from_utf8(BODY).unwrap().into();
-    let call = Call { id: "a_1".into(), kind: "a", body, needs_body: true, goes_alone: false };
-    Request::new(handler.clone(), &[call], 1_700_000_000_000)
+    Call { id: "a_1".into(), kind: "a", body, needs_body: true, goes_alone: false, may_repeat }
 }
 
 async fn read(socket: &mut (impl AsyncRead + Unpin)) -> String {
@@ -188,6 +191,40 @@ async fn connection_that_ends_during_request_is_broken() {
     };
     let ((), result) = tokio::join!(server, client);
     assert!(matches!(result, Err(RequestError::Broken(_))), "{result:?}");
+}
+
+#[test]
+fn list_with_an_event_cannot_repeat() {
+    for (calls, expected) in [([true, true], true), ([true, false], false)] {
+        let request = Request::of(handler("http://localhost/"), &calls.map(call), 0, true);
+        assert_eq!(request.may_repeat, expected, "{calls:?}");
+    }
+}
+
+#[tokio::test]
+async fn event_avoids_a_connection_that_was_idle() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let handler = handler(&format!("http://{}/", listener.local_addr().unwrap()));
+    let transport = HttpTransport::default();
+    let answer_new_connection = async || {
+        let mut socket = listener.accept().await.unwrap().0;
+        read(&mut socket).await;
+        socket.write_all(OK.as_bytes()).await.unwrap();
+        socket
+    };
+    let (mut first, _) = tokio::join!(answer_new_connection(), send(&transport, &handler));
+    tokio::time::pause();
+    tokio::time::advance(FRESH_FOR).await;
+    tokio::time::resume();
+    let event = Request { may_repeat: false, timeout: PATIENCE, ..request(&handler) };
+    tokio::select! {
+        result = transport.send(event) => assert_eq!(result, Ok(Bytes::from_static(b"{}"))),
+        () = async {
+            let _second = answer_new_connection().await;
+            std::future::pending().await
+        } => {}
+    }
+    assert_eq!(first.read(&mut [0]).await.unwrap(), 0, "the idle connection is closed");
 }
 
 #[test]
