@@ -69,8 +69,7 @@ export function startAddress(): void {
   on('main', add);
   on('left', (root) => followers.delete(root));
   on('joined', (root) => {
-    const query = followers.get(root)?.query;
-    if (query !== undefined) root.setAttribute(SHOWN_QUERY, normal(query));
+    if (followers.get(root)?.pending === 0) noteShown(root);
     follow(root);
   });
   on('push', (root, { url }) => {
@@ -116,16 +115,15 @@ function onEnded(root: HTMLElement, payload: Payload, failure?: Failure): void {
   links.delete(payload);
   if (follower && url !== undefined) follower.pending -= 1;
   if (failure) {
+    if (isJoined(root)) noteShown(root);
     if (link) queueMicrotask(() => follow(root));
     else if (follower && url !== undefined) onFailed(root, follower, payload, failure);
     return;
   }
   const query = patch?.query ?? (url === undefined ? undefined : queryOf(url));
   if (query === undefined) return;
-  if (follower) {
-    Object.assign(follower, { query, refused: undefined, failures: 0 });
-    root.setAttribute(SHOWN_QUERY, normal(query));
-  }
+  if (follower) Object.assign(follower, { query, refused: undefined, failures: 0 });
+  noteShown(root);
   // LiveView applies the HTML first.
   queueMicrotask(() => whenArrived(() => {
     if (!root.isConnected) return;
@@ -137,6 +135,12 @@ function onEnded(root: HTMLElement, payload: Payload, failure?: Failure): void {
     setAddress(href, patch?.kind ?? link!.kind);
     followAll(true);
   }));
+}
+
+/** A copy from a cache of pages shows another query than its state has, until it has caught up. */
+function noteShown(root: Element): void {
+  const query = followers.get(root)?.query;
+  if (query !== undefined) root.setAttribute(SHOWN_QUERY, normal(query));
 }
 
 const hrefOf = (query: string) => location.origin + location.pathname + query;

@@ -9,6 +9,7 @@ const OWN = 'form[phx-submit], a[data-phx-link], a[phx-click]';
 /** The application itself has given the element a request of htmx. */
 const REQUEST = /^(data-)?hx-(get|post|put|patch|delete|action)$/;
 
+const hasRequest = (it: Element) => it.getAttributeNames().some((name) => REQUEST.test(name));
 const isOwn = (it: unknown): it is Element => it instanceof Element && it.matches(OWN) && rootOf(it) !== null;
 
 /** Call this before htmx looks at the page. */
@@ -23,10 +24,14 @@ export function startBoosts(): void {
   // htmx 4
   addEventListener('htmx:before:init', (event) => {
     const { target } = event;
-    if (isOwn(target) && !target.getAttributeNames().some((name) => REQUEST.test(name))) event.preventDefault();
+    if (isOwn(target) && !hasRequest(target)) event.preventDefault();
   }, true);
   on('entered', removeBoosts);
   on('patching', processSoon);
+  // A patch can reuse an element of htmx for another one, which would keep its listeners.
+  on('element', (from, to) => {
+    if (window.htmx && hasRequest(from) && !hasRequest(to)) queueMicrotask(() => window.htmx?.process(from, true));
+  });
   on('added', (node) => node instanceof Element && processSoon(node));
 }
 

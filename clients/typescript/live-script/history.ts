@@ -25,7 +25,7 @@ interface HtmxDetail {
 declare global {
   interface Window {
     Turbo?: { session?: { history?: { location: URL } } };
-    htmx?: { process(element: Element, force?: boolean): void };
+    htmx?: { version: string; process(element: Element, force?: boolean): void };
   }
 }
 

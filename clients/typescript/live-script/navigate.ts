@@ -51,7 +51,7 @@ export function navigate(to: string, replace: boolean, source: Element | null): 
   const link = Object.assign(document.createElement('a'), { href, hidden: true });
   if (replace) {
     link.setAttribute('data-turbo-action', 'replace');
-    link.setAttribute('hx-push-url', 'false');
+    link.setAttribute('hx-push-url', window.htmx?.version.startsWith('2.') ? 'unset' : 'false');
     link.setAttribute('hx-replace-url', 'true');
   }
   // A render would remove it from the part, and htmx reads inherited attributes with the response.

@@ -8,6 +8,7 @@ interface Flash {
   kind?: string;
 }
 
+const FAILED = 'That did not work. Please try again.';
 const SHOWN_MS = 8000;
 /** A shorter outage shows no notice. */
 const PATIENCE_MS = 2000;
@@ -32,6 +33,8 @@ const STYLES = `
 const away = new Map<{ id: string }, number>();
 /** Parts that the page's view no longer renders. Their absence is no lost connection. */
 const gone = new WeakSet<object>();
+/** Each cancels the storing of flashes for a page load. */
+const arrivals: (() => void)[] = [];
 let area: HTMLElement | undefined;
 let error: HTMLElement | undefined;
 let offline: HTMLElement | undefined;
@@ -42,7 +45,7 @@ export function startNotices(): void {
   onPhx<Failure>(ERROR_EVENT, ({ reason = 'error', message }) => {
     if (!isWanted()) return;
     const own = !TECHNICAL.has(reason) && typeof message === 'string' && message !== reason && message;
-    const words = text(reason, text('error', own || 'That did not work. Please try again.'));
+    const words = text(reason, text('error', own || FAILED));
     const details = reason === 'exception' && message ? ` ${message}` : '';
     remove(error);
     error = flash({ text: words + details, kind: 'error' });
@@ -62,13 +65,12 @@ export function startNotices(): void {
       swapStored(flashes);
       diff.e = diff.e.filter(([name]) => name !== FLASH);
     } else if (diff.e.some(([name]) => name === NAVIGATE_EVENT)) {
-      // Only then is it known that no library has taken the link.
+      // If a library takes the link, the notice simply stays.
       const store = () => swapStored(flashes);
       addEventListener('pagehide', store, { signal: AbortSignal.timeout(SHOWN_MS) });
       arrivals.push(() => removeEventListener('pagehide', store));
     }
   });
-  const arrivals: (() => void)[] = [];
   on('arrived', () => arrivals.splice(0).forEach((it) => it()));
   for (const moment of ['entered', 'arrived'] as const) on(moment, keepArea);
   swapStored([]).forEach(flash);
@@ -80,6 +82,11 @@ function keepArea(): void {
   if (!area?.firstChild || area.isConnected) return;
   document.body.append(area);
   area.showPopover?.();
+}
+
+/** Shows the notice of a failure on the next page. */
+export function storeError(reason: string): void {
+  if (window.waxwing?.notices !== false) swapStored([{ text: text(reason, text('error', FAILED)), kind: 'error' }]);
 }
 
 export function setGone(part: { id: string }, isGone: boolean): void {

@@ -14,8 +14,9 @@ export interface View {
   isConnected(): boolean;
   isJoinPending(): boolean;
   dropPendingRefs(): void;
-  putRef(elements: { el: Element; loading: boolean; lock: boolean }[], event: null, type: string): unknown;
-  undoRefs(...args: unknown[]): void;
+  putRef(elements: { el: Element; loading: boolean; lock: boolean }[], event: null, type: string): [ref: number];
+  undoRefs(ref: number, ...rest: unknown[]): void;
+  undoElRef(element: Element, ref: number, event: string): void;
   performPatch(patch: object, pruneComponents: boolean): void;
   pushFormRecovery(copy: HTMLFormElement, form: HTMLFormElement, html: Node, done: () => void): void;
   pushWithReply(lock: (() => unknown) | null, event: string, payload: object): Promise<{ resp?: object }>;

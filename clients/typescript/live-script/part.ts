@@ -72,9 +72,6 @@ const TABLE_CONTENT = /^(?:\s|<!--(?:(?!-->)[^])*-->)*<(tr|td|th|tbody|thead|tfo
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Whether the user waits for the outcome, also after the action's part has left the page. */
-const isAwaited = (it: Action) => !it.isAddress && !it.isChange && !automatic.has(it.payload);
-
 export class Part implements TokenHolder {
   readonly id: string;
   readonly channel: PartChannel;
@@ -185,10 +182,11 @@ export class Part implements TokenHolder {
     const url = payload.url && location.origin + this.path + new URL(payload.url).search;
     const more = event === 'event' ? { query: location.search.slice(1) } : { url };
     const push = this.push(event, { ...payload, ...more }, action.left(ANSWER_MS));
+    const { seal } = this;
     this.sent.set(push, action);
     push.receive('ok', (response: Response) => {
       this.sent.delete(push);
-      this.end(action, response);
+      this.end(action, response, seal !== this.seal);
     });
   }
 
@@ -198,13 +196,13 @@ export class Part implements TokenHolder {
     this.end(action, failure ? this.failure(action, failure) : {});
   }
 
-  private end(action: Action, response: Response): void {
+  private end(action: Action, response: Response, hasNewState = false): void {
     const effects = response.diff?.e ?? [];
     const failure = response.reason ? response : effects.find(([name]) => name === ERROR_EVENT)?.[1];
     emit('ended', this.element, action.payload, failure);
-    this.queue.onEnded(action);
+    this.queue.onEnded(action, failure ? 'failed' : hasNewState ? 'new state' : 'same state');
     action.trigger('ok', response);
-    if (!this.hasLeft || !isAwaited(action)) return;
+    if (!this.hasLeft || !action.isAwaited) return;
     // LiveView ignores the answers of a part that has left.
     for (const [name, detail] of effects) {
       if ([ERROR_EVENT, FLASH_EVENT].includes(name)) dispatchEvent(new CustomEvent(`phx:${name}`, { detail }));
@@ -213,7 +211,7 @@ export class Part implements TokenHolder {
   }
 
   private get isAwaited(): boolean {
-    return [...this.sent.values()].some(isAwaited);
+    return [...this.sent.values()].some((it) => it.isAwaited);
   }
 
   /** The channel stays for the answers that the user waits for, unless a successor needs its topic. */
@@ -345,7 +343,7 @@ export class Part implements TokenHolder {
   /** The response that a node gives to a failed event. */
   private failure(action: Action, { reason, message }: Failure): Response {
     const { payload } = action;
-    if (quiet.has(payload) || (this.hasLeft && !isAwaited(action))) return { reason, message };
+    if (quiet.has(payload) || (this.hasLeft && !action.isAwaited)) return { reason, message };
     // LiveView would delay an ordinary effect until the next join.
     return { diff: this.complete({ e: [[ERROR_EVENT, { reason, message, event: payload.event }, true]] }) };
   }

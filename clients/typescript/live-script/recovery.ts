@@ -6,19 +6,24 @@ import { automatic, on, onPhx, recoverForm, type Payload } from './page.js';
 import { isTemporary } from './report.js';
 
 interface Sent {
-  payload: Payload;
-  stage: 'waiting' | 'lost' | 'answered';
+  last?: Payload;
+  /** The changes and submits without an outcome. */
+  open: Set<Payload>;
+  /** Whether the last change has not reached the state. */
+  isLost?: boolean;
 }
 
-/** The last change or submit of each form, by its id. */
-const lastSent = new Map<string, Sent>();
+/** What each form has sent, by its id. */
+const forms = new Map<string, Sent>();
 /** The change that a part's last HTML shows as a preview. A join renders without it. */
 const previews = new WeakMap<Element, Payload>();
 
 export function startRecovery(): void {
   const note = (form: Element, payload: Payload) => {
     const id = form.getAttribute('id');
-    if (id) lastSent.set(id, { payload, stage: 'waiting' });
+    if (!id) return;
+    const sent = forms.get(id) ?? { open: new Set() };
+    forms.set(id, { ...sent, last: payload, open: sent.open.add(payload) });
   };
   onPhx<{ payload?: Payload }>('push', ({ payload }, { target }) => {
     if (payload?.type === 'form' && target instanceof HTMLFormElement) note(target, payload);
@@ -29,9 +34,10 @@ export function startRecovery(): void {
     else if (!automatic.has(payload) || payload.url) previews.delete(root);
   });
   on('ended', (_root, payload, failure) => {
-    for (const [id, sent] of lastSent) {
-      if (sent.payload === payload) sent.stage = failure && isTemporary(failure) ? 'lost' : 'answered';
-      else if (!document.getElementById(id)) lastSent.delete(id);
+    const isLost = failure !== undefined && isTemporary(failure);
+    for (const [id, sent] of forms) {
+      if (sent.open.delete(payload) && (payload.meta?._target || !isLost)) sent.isLost = isLost;
+      if (sent.open.size === 0 && !document.getElementById(id)) forms.delete(id);
     }
   });
 
@@ -46,21 +52,21 @@ export function startRecovery(): void {
 
 /** Whether the part needs the form with this id again after a reconnect. */
 export function needsRecovery(root: Element, id: string): boolean {
-  const [form, sent] = [document.getElementById(id), lastSent.get(id)];
-  if (!form || sent?.stage === 'waiting') return false;
-  if (sent?.stage === 'lost') return true;
-  const isPreview = sent !== undefined && sent.payload === previews.get(root);
+  const [form, sent] = [document.getElementById(id), forms.get(id)];
+  if (!form || sent?.open.size) return false;
+  if (sent?.isLost) return true;
+  const isPreview = sent !== undefined && sent.last === previews.get(root);
   return isEdited(form) && (isPreview || form.hasAttribute('phx-auto-recover'));
 }
 
 function sendChanges(root: Element): void {
-  const forms = new Set<HTMLFormElement>();
+  const changed = new Set<HTMLFormElement>();
   for (const { field, isSent } of [...drafts.values()].filter((it) => root.contains(it.field))) {
     const { form, type } = field;
     if (!form || ['hidden', 'file'].includes(type) || isSame(valueOf(field), renderedOf(field))) continue;
     if (isSent || form.getAttribute('phx-auto-recover') === 'ignore') continue;
     if (field.hasAttribute('phx-change')) field.dispatchEvent(new Event('input', { bubbles: true }));
-    else if (form.hasAttribute('phx-change')) forms.add(form);
+    else if (form.hasAttribute('phx-change')) changed.add(form);
   }
-  forms.forEach(recoverForm);
+  changed.forEach(recoverForm);
 }

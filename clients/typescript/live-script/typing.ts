@@ -79,7 +79,7 @@ function present(typing: Typing): TextField {
 function removeSent(typing: Typing): void {
   const { field, sent } = typing;
   const rendered = renderedOf(field)[0] as string;
-  if (sent === undefined || sent === rendered || !drafts.has(field)) return;
+  if (sent === undefined || [sent, sent.trim()].includes(rendered) || !drafts.has(field)) return;
   const without = (text: string) => {
     let start = 0;
     while (start < sent.length && text[start] === sent[start]) start += 1;

@@ -1,9 +1,13 @@
 // Changes LiveView's view of a part, so that actions outlast a join. waiting.ts holds them meanwhile.
+import { LOCK } from './drafts.js';
 import { emit, on, urgent, type Payload, type View } from './page.js';
 import { needsRecovery } from './recovery.js';
 
 /** How long the element of an event stays disabled while the browser loads the event's redirect. */
 const LEAVING_MS = 3000;
+
+/** These attributes have the number of the action that an element waits for. */
+const REFS = ['data-phx-ref-loading', LOCK];
 
 const redirected = new WeakSet<Element>();
 
@@ -22,8 +26,22 @@ export function adaptView(view: View): void {
   // A copy from a cache of pages can have locks. Later ones end with their actions.
   view.dropPendingRefs();
   view.dropPendingRefs = () => {};
-  view.undoRefs = (...args) => {
-    const undo = () => own.undoRefs.apply(view, args);
+  // LiveView takes an answer for that of all earlier actions too, but these may still wait.
+  const open = new Set<string | null>();
+  view.putRef = (...args) => {
+    const result = own.putRef.apply(view, args);
+    open.add(`${result[0]}`);
+    return result;
+  };
+  view.undoElRef = (element, ref, event) => {
+    const waits = (it: string | null) => open.has(it) && Number(it) < ref;
+    if (!REFS.some((name) => waits(element.getAttribute(name)))) own.undoElRef.call(view, element, ref, event);
+  };
+  view.undoRefs = (ref, ...rest) => {
+    const undo = () => {
+      open.delete(`${ref}`);
+      own.undoRefs.call(view, ref, ...rest);
+    };
     if (redirected.delete(view.el)) setTimeout(undo, LEAVING_MS);
     else undo();
   };

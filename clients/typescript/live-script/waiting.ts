@@ -4,7 +4,8 @@
 //
 // - An action has the values that the page had when the user acted.
 // - Actions leave in their order. Each ends once: with an answer, or with an error.
-import { isJoined, onPhx, rootOf, SHOWN_QUERY, type Payload } from './page.js';
+import { storeError } from './notices.js';
+import { automatic, isJoined, onPhx, rootOf, SHOWN_QUERY, type Payload } from './page.js';
 import type { Failure } from './report.js';
 
 /** Users are promised a result or an error within 15 s, and a node answers within 14 s. */
@@ -16,13 +17,16 @@ const ACTIONS_MAX = 200;
 /** The name of a value that names a record, such as `id`, `card_id` or `rows[0][pk]`. */
 const RECORD_NAME = /(^|[\W_])(id|pk|uuid)\W?$/i;
 
-export const NOT_CONNECTED = { reason: 'not_connected' };
+const NOT_CONNECTED = { reason: 'not_connected' };
 const PAGE_CHANGED = { reason: 'page_changed', message: 'The page has changed. Check it, and try again.' };
 
 /** The form or other element of each event. */
 const sources = new WeakMap<Payload, Element>();
+/** The waiting actions of all parts. */
+const unsent = new Set<Action>();
 
 export function startWaiting(): void {
+  addEventListener('pagehide', () => [...unsent].some((it) => it.isAwaited) && storeError(NOT_CONNECTED.reason));
   onPhx<{ payload?: Payload }>('push', ({ payload }, { target }) => {
     if (payload && (!sources.has(payload) || target instanceof HTMLFormElement)) {
       sources.set(payload, target as Element);
@@ -60,6 +64,11 @@ export class Action {
 
   get isChange(): boolean {
     return this.payload.meta?._target !== undefined;
+  }
+
+  /** Whether the user waits for the outcome, also after the action's part has left the page. */
+  get isAwaited(): boolean {
+    return !this.isAddress && !this.isChange && !automatic.has(this.payload);
   }
 
   /** The text of a form stays in the page, so its change waits through any outage. */
@@ -132,13 +141,14 @@ export class Queue {
   }
 
   /** Call this before LiveView receives the answer. */
-  onEnded(action: Action): void {
+  onEnded(action: Action, outcome: 'failed' | 'same state' | 'new state'): void {
     if (this.ahead !== action) return;
     const isBrief = !action.hasMissedJoin && performance.now() < action.since + BRIEF_MS;
-    for (const later of this.actions) {
+    for (const later of outcome === 'failed' ? [] : this.actions) {
       // The keys in a search field change the query one after the other.
-      const isMeant = isBrief || (later.source !== undefined && later.source === action.source);
-      if (isMeant && later.query === action.query) later.query = action.root.getAttribute(SHOWN_QUERY);
+      const isSameSource = later.source !== undefined && later.source === action.source;
+      const isHarmless = isBrief || isSameSource || outcome === 'same state';
+      if (isHarmless && later.query === action.query) later.query = action.root.getAttribute(SHOWN_QUERY);
     }
     this.resume(action);
   }
@@ -151,8 +161,8 @@ export class Queue {
         if (next.isOutdated) {
           this.remove(next, PAGE_CHANGED);
         } else {
-          clearTimeout(next.timer);
-          this.outlet.send((this.ahead = this.actions.shift()!));
+          this.take(next);
+          this.outlet.send((this.ahead = next));
         }
       }
     }));
@@ -163,14 +173,20 @@ export class Queue {
   }
 
   private wait(action: Action, isFull = false): void {
+    unsent.add(action);
     action.hasMissedJoin = !isJoined(action.root);
     if (action.isPatient && !isFull) return;
     action.timer = setTimeout(() => this.remove(action, NOT_CONNECTED), isFull ? 0 : action.left(WAIT_MS));
   }
 
-  private remove(action: Action, failure?: Failure): void {
+  private take(action: Action): void {
     clearTimeout(action.timer);
+    unsent.delete(action);
     this.actions.splice(this.actions.indexOf(action), 1);
+  }
+
+  private remove(action: Action, failure?: Failure): void {
+    this.take(action);
     this.outlet.drop(action, failure);
   }
 }

@@ -187,6 +187,29 @@ class LivePage {
     return this.until(`an error matches ${pattern}`, matches);
   }
 
+  /** Ends the connection until `connect`. */
+  async disconnect() {
+    await this.tab.evaluate(() => new Promise((done) => globalThis.liveSocket.socket.disconnect(done)));
+    await this.isLive(false);
+  }
+
+  async connect() {
+    await this.tab.evaluate(() => globalThis.liveSocket.socket.connect());
+    await this.isLive();
+  }
+
+  /** Waits until the address ends with this path, query and anchor. */
+  isAt(address) {
+    const here = () => this.read(() => globalThis.location.href);
+    return this.until(`the address is ${address}`, async () => (await here()) === this.url + address);
+  }
+
+  /** Makes the backend of desk-express.mjs hold back this user's answers, until the result is called. */
+  async hold() {
+    await this.tab.request.post('/hold');
+    return () => this.tab.request.post('/release');
+  }
+
   /** Clicks, and waits for the counter's new value. */
   async countTo(count) {
     await this.tab.click('#add');

@@ -1,13 +1,7 @@
-// The backend of navigation.test.mjs. The cookie `library` chooses the script of the pages.
-import { fileURLToPath } from 'node:url';
+// The backend of navigation.test.mjs.
 import express from 'express';
 import { html, http, live, liveHandler, liveScript } from 'waxwing-client';
-
-const LIBRARIES = {
-  'htmx-2': html`<script src="/modules/htmx-2/dist/htmx.js"></script>`,
-  'htmx-4': html`<script src="/modules/htmx.org/dist/htmx.js"></script>`,
-  turbo: html`<script type="module" src="/modules/@hotwired/turbo/dist/turbo.es2017-esm.js"></script>`,
-};
+import { cookiesOf, LIBRARIES, MODULES } from './libraries.mjs';
 
 const counter = live('counter', {
   state: { count: 0 },
@@ -40,12 +34,9 @@ const alarms = live('alarms', {
     <select id="level"><option value="1">low</option><option value="2">high</option></select>`,
 });
 
-const cookiesOf = ({ headers }) =>
-  Object.fromEntries((headers.cookie ?? '').split('; ').map((cookie) => cookie.split('=')));
-
 const app = express();
 app.post('/waxwing', liveHandler(counter, list, alarms));
-app.use('/modules', express.static(fileURLToPath(new URL('../../../../scripts/checks/node_modules', import.meta.url))));
+app.use('/modules', express.static(MODULES));
 app.post('/change', async (_, response) => response.json(await http().publish('plant', {})));
 app.get('/other', (_, response) => response.send('<h1>Other page</h1>'));
 app.get('/fragment', async (request, response) => {

@@ -1,14 +1,11 @@
 // Live parts that come and go with the page's HTML, and live pages on a dead line.
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { until, unusedAddress } from '../nodes.mjs';
 import { skip } from './chromium.mjs';
+import { noLibraries } from './libraries.mjs';
 import { startLine } from './line.mjs';
 import { Site } from './live-pages.mjs';
-
-const hasLibraries = existsSync(new URL('../../../../scripts/checks/node_modules/htmx-2', import.meta.url));
-const noLibraries = !hasLibraries && !process.env.CI && 'run npm ci in scripts/checks';
 
 const site = new Site({ backend: 'navigation', nodes: 1 });
 before(() => skip || site.start().then(() => site.startBackend('Express')));
