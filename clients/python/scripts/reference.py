@@ -37,6 +37,7 @@ SECTIONS = {
 }
 #: Items from other files, such as results and base classes.
 UNLISTED = {
+    "django/__init__.py": [("django/base.py", "LiveBase")],
     "django/testing.py": [("django/pieces.py", it) for it in ("capture_pieces", "CapturedPieces")],
     "http.py": [("model.py", it) for it in ("History", "EventReply", "StoredState")],
     "__init__.py": [("subscription.py", "EventStream")],
@@ -44,7 +45,9 @@ UNLISTED = {
 
 #: Classes whose objects users create.
 _CREATED = ("Http", "Cluster", "LivePage", "Output", "Refused", "Worker")
-_IMPLICIT = ("self", "cls", "context")
+#: Classes whose attributes are no arguments.
+_WITHOUT_FIELDS = ("Commands", "Component", "FormData", "Live", "LiveBase", "StateTopic")
+_IMPLICIT = ("self", "cls", "context", "parser")
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 Item = Function | ast.ClassDef
@@ -81,7 +84,7 @@ def _items(path: Path) -> list[tuple[Path, Item]]:
         if isinstance(it, ast.ImportFrom) and it.level
         if (it.level, it.module) != (2, "jobs")  # has its own section
         for alias in it.names
-        if alias.name in public
+        if alias.name in public and alias.name != "js"  # the empty `Commands`
     ]
 
 
@@ -111,7 +114,7 @@ def _rows(item: Item, source: list[str]) -> Iterator[tuple[str, str]]:
         comment = [line[3:] for line in takewhile(lambda line: line.startswith("#: "), above)]
         if name[0] != "_" and comment:
             text += f"\n- `{name}`: {' '.join(reversed(comment))}"
-        if field in item.body and item.name not in ("Live", "FormData", "StateTopic"):
+        if field in item.body and item.name not in _WITHOUT_FIELDS:
             fields[name] = field
     if item.name in _CREATED:
         yield f"{item.name}({_arguments(methods['__init__'])})", text

@@ -117,12 +117,6 @@ def test_first_state_names_what_it_lacks(monkeypatch: pytest.MonkeyPatch) -> Non
         show('{% live "Counter" %}')
 
 
-def test_script_tag_names_the_nodes() -> None:
-    start = '<script defer src="http://fake.invalid/v1/live.js"'
-    assert show("{% live_script %}") == f"{start}></script>"
-    assert show("{% live_script nonce=it %}", it='a"') == f'{start} nonce="a&quot;"></script>'
-
-
 @pytest.mark.parametrize(
     ("tag", "error", "text"),
     [

@@ -56,6 +56,7 @@ function isImplementation(node, item) {
 function rowsOf(node) {
   if (ts.isFunctionDeclaration(node)) return [[signatureOf(node), commentOf(node)]];
   const name = node.name.getText();
+  if (ts.isVariableDeclaration(node)) return [[`${name}: ${sourceOf(node.type)}`, commentOf(node)]];
   if (ts.isTypeAliasDeclaration(node)) {
     const cases = ts.isUnionTypeNode(node.type) ? node.type.types.map(caseOf) : [];
     if (cases.length > 0 && cases.every(Boolean)) return [[name, lines(commentOf(node), ...cases)]];

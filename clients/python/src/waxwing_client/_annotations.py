@@ -103,7 +103,7 @@ def arguments_of(method: Callable[..., Any]) -> list[Argument]:
 def attributes_of(cls: type, base: type) -> dict[str, Any]:
     """Return the types of the public attributes that `base` and `ClassVar` don't account for."""
     kinds: dict[str, Any] = {}
-    for owner in (it for it in reversed(cls.__mro__) if it is not base):
+    for owner in (it for it in reversed(cls.__mro__) if it not in base.__mro__):
         module = getattr(sys.modules.get(owner.__module__), "__dict__", {})
         names = {**vars(owner), **_STANDARD, **module}
         own = _own_annotations(owner)

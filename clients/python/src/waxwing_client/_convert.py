@@ -87,6 +87,11 @@ def takes_list(kind: Any) -> bool:
     return any((get_origin(it) or it) in (list, Sequence) for it in _members(kind))
 
 
+def names_type(kind: Any, name: str) -> bool:
+    """Whether the type, or an alternative of it, has this name. It may be undefined at run time."""
+    return any(getattr(it, "__name__", None) == name for it in _members(kind))
+
+
 def _members(kind: Any) -> list[Any]:
     """Return the alternatives of a union, also those behind aliases, or else the one type."""
     if get_origin(kind := unalias(kind)) not in (Union, UnionType):

@@ -1,25 +1,25 @@
 // Answers the calls for one part. The first HTML, the nodes and tests all use this code, so a
 // shared part renders without a user in each of them.
+import { toBase64Url } from '../app.js';
 import { inNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
-import { refuse, type Effect } from '../http/calls.js';
-import { toJson, wellFormed } from '../input.js';
-import { toStorable } from '../jobs.js';
-import { parseJson } from '../json.js';
-import type { Json } from '../model.js';
-import { checkOptions } from '../options.js';
-import { isHtml } from './html.js';
-import type { LiveAnswer, LiveCall, LiveContext, LiveDefinition, LiveFields } from './model.js';
-import type { LiveEvent } from './model.js';
-import { limitsOf, takeFiles, type Uploads } from './uploads.js';
+import { refuse } from '../http/calls.js';
+import { brief, toJson, wellFormed } from '../input.js';
+import { encode, type Json } from '../model.js';
+import { runtime } from '../runtime.js';
+import { changesOf, joinState, splitState, stateOf, Tree } from './component.js';
+import type { Child, Stored } from './component.js';
+import { actionsOf, isKept, keep, redirect, type Sent } from './events.js';
+import type { LiveAnswer, LiveCall, LiveContext, LiveDefinition } from './model.js';
+import { limitsOf, sortKeys, takeFiles, type Uploads } from './uploads.js';
+import { checkState, checkTopic, completeState, copy, isObject, isRefusal, misuse } from './values.js';
+import { refusalOf, returnsState, toParams, type Values } from './values.js';
 
-export type Values = Record<string, Json>;
 export type Definition = LiveDefinition<Values, Values>;
 type Context = LiveContext<Values, Values>;
-type Sent = Pick<LiveEvent<Values, Values>, 'form' | 'files' | 'csrfToken'>;
+type Functions = Record<string, (event: never) => unknown>;
 
 const TOPICS_MAX = 32;
-const KEEP = 'waxwing:keep';
 /** The script replaces this value when it posts a form, so no node receives the token. */
 export const CSRF_PLACEHOLDER = 'waxwing-csrf';
 
@@ -43,32 +43,29 @@ export async function answerCall(
   return answer;
 }
 
-/** The payloads of the effects `push` with this event. */
-export function pushesOf({ effects = [] }: LiveAnswer, event: string): unknown[] {
-  return effects.flatMap((it) => (it.type === 'push' && it.event === event ? [it.payload] : []));
-}
-
-export const isKept = (answer: LiveAnswer) => pushesOf(answer, KEEP).length > 0;
-
-function keep(answer: LiveAnswer): void {
-  if (!isKept(answer)) (answer.effects ??= []).push({ type: 'push', event: KEEP, payload: {} });
+/** The id of a part's element. */
+export function partId({ name, args = {} }: Pick<LiveCall, 'name' | 'args'>): string {
+  const hash = runtime.hmacSha256(encode(name), encode(toJson(sortKeys(args as Json))));
+  return `${name}-${toBase64Url(hash).slice(0, 16)}`;
 }
 
 /** Runs the event or `url` of a call, and renders the result. */
 async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promise<LiveAnswer> {
-  const { name, namespace, user, info, people = [], people_count: peopleCount = 0 } = call;
-  const state = completeState(part, call.state ?? {});
-  // Each function gets its own args, so an event can't leave a user in them for `render`.
-  const contextOf = (state: Values): Context => {
-    return { args: copy(call.args ?? {}), state, namespace, people, peopleCount };
-  };
+  const { name, user, info } = call;
+  const [own, stored] = splitState(call.state ?? {});
+  const state = completeState(part, own);
   const answer: LiveAnswer = {};
-  const context = { ...contextOf(state), user, info };
-  let maySkip = false;
+  const context = { ...contextOf(call, state), user, info };
+  let [path, maySkip] = ['', false];
 
   if (call.type === 'live_event') {
+    const event = call.event ?? '';
+    // The part's own events may have a / in their names.
+    if (!functionOf(part.events, event)) path = event.slice(0, Math.max(event.lastIndexOf('/'), 0));
+    const children = path ? await findChildren(part, call, sent, path) : [];
+    if (!Array.isArray(children)) return children;
     const skipRender = () => void (maySkip = call.may_skip_render === true);
-    const refusal = await runEvent(part, call, { ...context, ...sent, skipRender }, answer);
+    const refusal = await runEvent(part, call, { context, sent, skipRender, children, stored }, answer);
     if (refusal) return refusal;
     if (answer.redirect !== undefined) return answer;
   }
@@ -77,188 +74,125 @@ async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promi
     const result = await part.url?.({ ...context, query: toParams(query) });
     if (isRefusal(result)) return refusalOf(result);
   }
-  checkState(name, part, state);
+  checkState(`the part '${name}'`, part, state);
   const next = completeState(part, state);
-  if (call.type !== 'live_render' && toJson(next) !== toJson(call.state ?? {})) answer.state = next;
-  if (maySkip && !answer.state && answer.url === undefined) return { ...answer, render: false };
+  const isNew = (state: Values) => call.type !== 'live_render' && toJson(state) !== toJson(call.state ?? {});
+  if (maySkip && !isNew(joinState(next, stored)) && answer.url === undefined) return { ...answer, render: false };
 
-  const view = { ...contextOf(copy(next)), ...(part.shared ? {} : { user, info }) };
-  const forRender = {
-    ...view,
-    csrfToken: sent.csrfToken,
-    redirect: (to: string) => redirect(answer, to),
-    get form() {
-      if (call.target === undefined && !isKept(answer)) return new URLSearchParams();
-      // The next render will not have these values, so the page must keep them.
-      keep(answer);
-      return sent.form;
-    },
+  const formOf = (reader: string) => {
+    if (reader !== path || (call.target === undefined && !isKept(answer))) return new URLSearchParams();
+    // The next render will not have these values, so the page must keep them.
+    keep(answer);
+    return sent.form;
   };
-  // A render that copies its context for a template engine has not read the form.
-  const rendered = await part.render(Object.defineProperty(forRender, 'form', { enumerable: false }));
-  if (isRefusal(rendered)) return refusalOf(rendered);
+  const { view, track } = viewOf(part, call, next);
+  const tree = treeOf(call, view, stored, sent, answer, formOf);
+  const rendered = await tree.render(part, view);
+  if (typeof rendered !== 'string') return refusalOf(rendered);
+  const complete = joinState(next, stored, (it) => answer.redirect !== undefined || tree.children.has(it));
+  if (isNew(complete)) answer.state = complete;
   if (answer.redirect !== undefined) return answer;
-  if (typeof rendered !== 'string' && !isHtml(rendered)) {
-    const text = `render of the part '${name}' has returned no HTML`;
-    throw new WaxwingError('invalid', text, 'return html`…`, or a text from a template engine');
-  }
-  answer.html = wellFormed(rendered.toString());
+  answer.html = wellFormed(rendered);
   const title = typeof part.title === 'function' ? await part.title(view) : part.title;
   if (title !== undefined) answer.title = wellFormed(title);
   // Always, because a deployment can change the list.
-  answer.topics = topicsOf(name, part, view.args, next);
+  answer.topics = await topicsOf(name, part, { ...view, state: copy(next) });
+  if (track !== undefined) answer.track = track;
   return answer;
 }
 
-/** Adds what the event does to `answer`, or returns a refusal. */
+/** Each function gets its own args, so an event can't leave a user in them for `render`. */
+function contextOf(call: LiveCall, state: Values): Context {
+  const { namespace, people = [], people_count: peopleCount = 0 } = call;
+  return { args: copy(call.args ?? {}), state, namespace, people, peopleCount };
+}
+
+/** Returns the context of a render, and the topic of `track`. The people of another topic are left out. */
+function viewOf(part: Definition, call: LiveCall, state: Values) {
+  const view = { ...contextOf(call, copy(state)), ...(part.shared ? {} : { user: call.user, info: call.info }) };
+  if (part.track === undefined) return { view };
+  const topic = typeof part.track === 'function' ? part.track(copy(view.args), copy(state)) : part.track;
+  const track = topic === null && typeof part.track === 'function' ? null : checkTopic(call.name, topic);
+  const isSame = track === (call.track ?? track);
+  return { view: isSame ? view : { ...view, people: [], peopleCount: 0 }, track };
+}
+
+function treeOf(
+  call: LiveCall,
+  view: Context,
+  stored: Stored,
+  { csrfToken }: Sent,
+  answer: LiveAnswer,
+  formOf: (path: string) => URLSearchParams,
+  wanted?: string,
+): Tree {
+  let id: string | undefined;
+  const part = { name: call.name, id: () => (id ??= partId(call)), stored };
+  return new Tree(part, { ...view, csrfToken, redirect: (to) => redirect(answer, to) }, formOf, wanted);
+}
+
+/** Renders the part, and returns the children down to the one at `path`, or else the final answer. */
+async function findChildren(part: Definition, call: LiveCall, sent: Sent, path: string) {
+  const [own, stored] = splitState(call.state ?? {});
+  const { view } = viewOf(part, call, completeState(part, own));
+  const answer: LiveAnswer = {};
+  const tree = treeOf(call, view, stored, sent, answer, () => new URLSearchParams(), path);
+  const rendered = await tree.render(part, view);
+  if (typeof rendered !== 'string') return refusalOf(rendered);
+  if (answer.redirect !== undefined) return answer;
+  if (tree.children.has(path)) return [...tree.children.values()];
+  const text = `the part '${call.name}' renders no component '${wellFormed(brief(path))}'`;
+  return refuse('unknown_event', `${text}; name an event as in \${me.save}`);
+}
+
+const functionOf = (functions: Functions = {}, name: string) =>
+  Object.hasOwn(functions, name) ? functions[name] : undefined;
+
+/**
+ * Runs the event of the last child, or else of the part, and then the calls of parents. Adds the
+ * results to `answer` and `stored`, or returns a refusal.
+ */
 async function runEvent(
   part: Definition,
   call: LiveCall,
-  context: Context & Sent & { skipRender: () => void },
+  given: { context: Context; sent: Sent; skipRender: () => void; children: Child[]; stored: Stored },
   answer: LiveAnswer,
 ) {
-  const run = Object.entries(part.events ?? {}).find(([name]) => name === call.event)?.[1];
-  if (!run) return refuse('unknown_event', `the part '${call.name}' does not list this event`);
-  const add = (effect: Effect) => void (answer.effects ??= []).push(effect);
-  const push = (event: string, payload: Json = {}) => add({ type: 'push', event, payload });
-  const { payload = {}, unused = [], target } = call;
-  const touched = new Set(context.form.keys());
-  for (const name of unused) touched.delete(name);
-  const before = toJson(context.state);
-  const result = await run({
-    ...context,
-    payload: isObject(payload) ? payload : { value: payload },
-    used: call.used ?? [...touched],
-    unused,
-    target,
-    publish: (topic, event = 'changed', payload = {}) => {
-      if (typeof event !== 'string') {
-        throw new WaxwingError('invalid', 'the event is no text', 'write publish(topic, event, payload)');
-      }
-      add({ type: 'publish', topic: checkTopic(call.name, topic), event, payload });
-    },
-    push,
-    keepForm: () => keep(answer),
-    resetForm: (id) => push('waxwing:reset', { form: id === undefined ? null : textFor('resetForm', id) }),
-    closeDialog: (id) => push('waxwing:close', { id: textFor('closeDialog', id) }),
-    flash: (text, kind = 'info') => {
-      push('waxwing:flash', { text: textFor('flash', text), kind: textFor('the kind of a flash', kind) });
-    },
-    uploadError: (field, text) => {
-      if (!Object.hasOwn(context.files, field)) {
-        const hint = 'name a field of `uploads`';
-        throw new WaxwingError('invalid', `the part '${call.name}' has no upload '${field}'`, hint);
-      }
-      push('waxwing:upload_error', { field, reason: 'refused', message: textFor('uploadError', text) });
-      keep(answer);
-    },
-    reply: (response) => {
-      if (!isObject(response)) throw new WaxwingError('invalid', 'reply needs an object');
-      answer.response = response;
-    },
-    patch: (query, options = {}) => {
-      answer.url = `?${toParams(query).toString()}`.replace(/^\?$/, '');
-      if (checkOptions('patch(query, options)', options, ['replace'])?.replace) answer.replace = true;
-      else delete answer.replace;
-    },
-    redirect: (to) => redirect(answer, to),
-  });
-  if (isRefusal(result)) return refusalOf(result);
-  if (!returnsState(result, context.state, before)) return undefined;
-  const text = `the event '${call.event}' of the part '${call.name}' has returned a new state`;
-  throw new WaxwingError('invalid', text, 'change `state` in place, and return nothing');
-}
-
-function textFor(use: string, text: unknown): string {
-  if (typeof text === 'string') return wellFormed(text);
-  throw new WaxwingError('invalid', `${use} needs a text`, 'pass a plain string');
-}
-
-/** Whether an event has returned a new state instead of changing `state`, which was `before`. */
-export function returnsState(result: unknown, state: Values, before: string): boolean {
-  // Other results are ignored: `({ state, payload }) => (state.a = payload)` returns a user's JSON.
-  const isNew = isObject(result) && ![state, ...Object.values(state)].includes(result);
-  const names = isNew && toJson(state) === before ? Object.keys(result) : [];
-  return names.length > 0 && names.every((it) => Object.hasOwn(state, it));
-}
-
-function redirect(answer: LiveAnswer, to: string): void {
-  if (!/^([/?]|https?:\/\/)/.test(to)) {
-    const hint = 'begin it with /, ?, http:// or https://';
-    throw new WaxwingError('invalid', `can't redirect to ${JSON.stringify(to)}`, hint);
-  }
-  answer.redirect = to;
-}
-
-/** The names of the definition in their order, because only equal JSON shares a render. */
-export function completeState(part: Definition, state: object): Values {
-  const defaults = copy(part.state ?? {});
-  const known = Object.entries(copy(state)).filter(([name]) => Object.hasOwn(defaults, name));
-  return { ...defaults, ...Object.fromEntries(known) };
-}
-
-/** Throws if the next call would not have this state. */
-export function checkState(name: string, part: Definition, state: object): void {
-  for (const [member, value] of Object.entries(state)) {
-    if (!Object.hasOwn(part.state ?? {}, member)) {
-      const text = `the state of the part '${name}' has no name '${member}'`;
-      throw new WaxwingError('invalid', text, 'add it to `state` in live(), with a default');
+  const { context, sent, skipRender, children, stored } = given;
+  const target = children.at(-1);
+  const actions = { ...actionsOf(call, sent, answer, target?.me.toString()), skipRender };
+  const event = (call.event ?? '').slice(target ? target.path.length + 1 : 0);
+  const { payload = {} } = call;
+  let caller: string | undefined;
+  let calls: [string, unknown][] = [[event, isObject(payload) ? payload : { value: payload }]];
+  for (const child of [undefined, ...children].reverse()) {
+    const owner = child ? `the component '${child.name}'` : `the part '${call.name}'`;
+    const { events, methods } = child?.definition ?? part;
+    const state = child ? stateOf(child, stored) : context.state;
+    const upwards: typeof calls = [];
+    const callParent = (name: string, values: unknown = {}) => void upwards.push([name, values]);
+    const own = child && { args: child.args, state, me: child.me, callParent };
+    for (const [name, payload] of calls) {
+      const run = (caller && functionOf(methods, name)) || functionOf(events, name);
+      if (!run && !caller) return refuse('unknown_event', `${owner} does not list this event`);
+      if (!run) throw misuse(caller!, `calls '${name}', which its parent lacks`, `add it to \`methods\` of ${owner}`);
+      const before = toJson(state);
+      const result = await run({ ...context, ...actions, ...own, payload } as never);
+      if (isRefusal(result)) return refusalOf(result);
+      if (!returnsState(result, state, before)) continue;
+      const hint = 'change `state` in place, and return nothing';
+      throw misuse(`the event '${name}' of ${owner}`, 'has returned a new state', hint);
     }
-    if (typeof value === 'function' || [Set, Map, Promise].some((it) => value instanceof it)) {
-      const text = `the part '${name}' has no JSON in state.${member}`;
-      throw new WaxwingError('invalid', text, 'use a list or a plain object, and await promises');
-    }
+    if (child) stored[child.path] = changesOf(child, state);
+    [caller, calls] = [owner, upwards];
   }
+  return undefined;
 }
 
-function topicsOf(name: string, { topics = [] }: Definition, args: Values, state: Values) {
-  const list: unknown = typeof topics === 'function' ? topics(args, state) : topics;
+async function topicsOf(name: string, { topics = [] }: Definition, view: Context) {
+  const list: unknown = typeof topics === 'function' ? await topics(view.args, view.state, view) : topics;
   const isValid = Array.isArray(list) && list.length <= TOPICS_MAX;
   if (isValid) return list.map((it) => checkTopic(name, it));
   const text = `topics of the part '${name}' must be a list of at most ${TOPICS_MAX} texts`;
   throw new WaxwingError('invalid', text);
-}
-
-export function checkTopic(name: string, topic: unknown): string {
-  if (typeof topic === 'string' && topic) return topic;
-  const text = `a topic of the part '${name}' is empty or no text`;
-  throw new WaxwingError('invalid', text, "write a text such as 'team:7'");
-}
-
-/** A value as it returns from a node, so that the first HTML and later renders are the same. */
-export function copy<Result = Values>(value: object): Result {
-  return parseJson(toStorable(value)) as Result;
-}
-
-/** Leaves out nested objects, which some parsers of queries create. */
-export function toParams(fields: LiveFields): URLSearchParams {
-  if (typeof fields === 'string' || fields instanceof URLSearchParams) {
-    return new URLSearchParams(fields);
-  }
-  const params = new URLSearchParams();
-  for (const [name, values] of Object.entries(fields)) {
-    for (const value of [values].flat()) {
-      if (/^(string|number|bigint|boolean)$/.test(typeof value)) params.append(name, String(value));
-    }
-  }
-  return params;
-}
-
-export function isObject(value: unknown): value is Values {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
-export function isRefusal(result: unknown): result is LiveAnswer {
-  return isObject(result) && result.status === 'error' && isObject(result.response);
-}
-
-function refusalOf({ response }: LiveAnswer): LiveAnswer {
-  return { status: 'error', response };
-}
-
-/** Turns a refusal into an error with its reason as the code, where no node receives it. */
-export function accepted(name: string, answer: LiveAnswer, noun = 'part'): LiveAnswer {
-  if (answer.status !== 'error') return answer;
-  const { reason = 'refused', message } = answer.response as Record<string, string | undefined>;
-  throw new WaxwingError(reason, `the ${noun} '${name}' has refused: ${reason}`, message);
 }

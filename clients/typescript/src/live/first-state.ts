@@ -5,7 +5,7 @@ import { toBase64Url } from '../app.js';
 import { toJson } from '../input.js';
 import { encode } from '../model.js';
 import { runtime } from '../runtime.js';
-import type { Values } from './answers.js';
+import type { Values } from './values.js';
 
 const FORMAT = '2.';
 const SALT_BYTES = 16;

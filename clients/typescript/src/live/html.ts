@@ -4,16 +4,33 @@ import { WaxwingError } from '../errors.js';
 
 /** A registered symbol, because a program can load both builds of the package. */
 const BRAND = Symbol.for('waxwing.html');
+const PIECES = Symbol.for('waxwing.html.pieces');
+
+/** The place of a component, which the render of a part fills. */
+export interface Slot {
+  name: string;
+}
+
+type Piece = string | Slot;
 
 /** Markup that `html` inserts as it is. `String(page)` returns its text. */
 export class Html {
   readonly [BRAND] = true;
 
   /** @internal */
-  constructor(private readonly text: string) {}
+  readonly [PIECES]: readonly Piece[];
+
+  /** @internal */
+  constructor(pieces: readonly Piece[]) {
+    this[PIECES] = pieces;
+  }
 
   toString(): string {
-    return this.text;
+    return this[PIECES].reduce<string>((text, piece) => {
+      if (typeof piece === 'string') return text + piece;
+      const hint = "insert it into the html`…` that a render returns, or call that render's renderToString";
+      throw new WaxwingError('invalid', `the component '${piece.name}' is outside of a render`, hint);
+    }, '');
   }
 
   /**
@@ -38,18 +55,25 @@ export function html(strings: TemplateStringsArray, ...values: unknown[]): Html 
     const hint = 'write html`<p>${text}</p>`, or rawHtml(text) for markup that you trust';
     throw new WaxwingError('invalid', 'html is a tag for template literals', hint);
   }
-  const pieces = strings.map((text, at) => (text ?? strings.raw[at]) + toMarkup(values[at]));
-  return new Html(pieces.join(''));
+  const pieces: Piece[] = [];
+  strings.forEach((text, at) => {
+    append(pieces, text ?? strings.raw[at]);
+    insert(pieces, values[at]);
+  });
+  return new Html(pieces);
 }
 
 /** Marks a text as HTML without escaping it. Never pass text from a user. */
 export function rawHtml(text: string): Html {
-  return new Html(String(text));
+  return new Html([String(text)]);
 }
 
 export function isHtml(value: unknown): value is Html {
   return typeof value === 'object' && value !== null && BRAND in value;
 }
+
+/** Another version of the package may have made the value. */
+export const piecesOf = (markup: Html) => markup[PIECES] ?? [markup.toString()];
 
 const ENTITIES: Record<string, string> = {
   '&': '&amp;',
@@ -59,16 +83,23 @@ const ENTITIES: Record<string, string> = {
   "'": '&#39;',
 };
 
-function toMarkup(value: unknown): string {
-  if (value === null || value === undefined || value === false) return '';
-  if (isHtml(value)) return value.toString();
+function append(pieces: Piece[], piece: Piece): void {
+  const last = pieces.at(-1);
+  if (typeof piece === 'string' && typeof last === 'string') pieces[pieces.length - 1] = last + piece;
+  else pieces.push(piece);
+}
+
+function insert(pieces: Piece[], value: unknown): void {
+  if (value === null || value === undefined || value === false) return;
+  if (isHtml(value)) return piecesOf(value).forEach((it) => append(pieces, it));
   if (typeof value === 'object' && Symbol.iterator in value) {
-    return Array.from(value as Iterable<unknown>, toMarkup).join('');
+    for (const it of value as Iterable<unknown>) insert(pieces, it);
+    return;
   }
   if (typeof value === 'function' || value instanceof Promise) {
     const text = `html has received a ${typeof value === 'function' ? 'function' : 'promise'}`;
     throw new WaxwingError('invalid', text, 'insert its result, as in ${await part(user, args)}');
   }
   // eslint-disable-next-line @typescript-eslint/no-base-to-string -- as a template literal does
-  return String(value).replace(/[&<>"']/g, (letter) => ENTITIES[letter]!);
+  append(pieces, String(value).replace(/[&<>"']/g, (letter) => ENTITIES[letter]!));
 }

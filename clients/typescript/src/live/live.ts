@@ -1,6 +1,6 @@
 // Parts of live pages: their first HTML with its token, and the routes for nodes and uploads.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { findApp, SET_APP, toBase64Url, type App, type AppOptions } from '../app.js';
+import { findApp, SET_APP, type App, type AppOptions } from '../app.js';
 import { callNamespace } from '../call-namespace.js';
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
@@ -9,20 +9,21 @@ import { bodyOf, chunksOf, expressHandler, handler } from '../http/handler.js';
 import { Routes } from '../http/routes.js';
 import { token, TokenTooLongError } from '../http/token.js';
 import { checkNames, TOKEN_LENGTH_MAX, toJson, wellFormed } from '../input.js';
-import { encode } from '../model.js';
 import { checkOptions, warnOnce } from '../options.js';
 import { runtime } from '../runtime.js';
 import type { StateCall } from '../state.js';
 import type { Stateful } from '../stateful/stateful.js';
-import { accepted, answerCall, checkState, checkTopic, completeState } from './answers.js';
-import { copy, CSRF_PLACEHOLDER, isObject, type Definition, type Values } from './answers.js';
+import { answerCall, CSRF_PLACEHOLDER, partId, type Definition } from './answers.js';
+import { checkNotNested } from './component.js';
 import { encryptState } from './first-state.js';
 import { html, rawHtml, type Html } from './html.js';
+import { LOADER } from './loader.js';
 import { guardForms } from './markup.js';
 import type { LiveCall, LiveDefinition, LiveOptions, LiveUser } from './model.js';
 import { TestPage } from './testing.js';
 import { receiveUpload } from './upload-route.js';
-import { limitsOf, sortKeys, ticketOf, uploadSettings, type Uploads } from './uploads.js';
+import { limitsOf, ticketOf, uploadSettings, type Uploads } from './uploads.js';
+import { accepted, checkMembers, checkState, completeState, copy, isObject, type Values } from './values.js';
 
 /**
  * A part of a live page. `await part(user, args, options)` returns its first `Html`, with a token
@@ -47,7 +48,7 @@ type AnyStateful = Pick<Stateful<never>, 'pattern' | 'answer'>;
 type Next = (error: unknown) => void;
 
 const MEMBERS = [
-  'state', 'events', 'url', 'render', 'title', 'topics', 'track', 'shared', 'element', 'uploads',
+  'state', 'events', 'methods', 'url', 'render', 'title', 'topics', 'track', 'shared', 'element', 'uploads',
 ];
 const OPTIONS = ['namespace', 'info', 'state', 'query', 'expires', 'csrfToken', 'app'] as const;
 /** Elements that can't contain the HTML of a part. */
@@ -69,16 +70,13 @@ export function live<State extends object, Args extends object = Record<string, 
 ): LivePart<State, Args> {
   const definition = checkDefinition(name, options as unknown as Definition);
   const fields = limitsOf(name, definition.uploads);
-  const part = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
+  const first = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
     const app = requireApp(options);
     const { call, answer } = await begin(name, definition, user, args, options);
-    const hash = runtime.hmacSha256(encode(name), encode(toJson(sortKeys(call.args))));
-    const id = `${name}-${toBase64Url(hash).slice(0, 16)}`;
-    const { track, shared, url, uploads, element = 'div' } = definition;
-    const tracked = typeof track === 'function' ? track(copy(call.args)) : track;
-    const topic = track === undefined ? undefined : checkTopic(name, tracked);
+    const id = partId(call);
+    const { shared, url, uploads, element = 'div' } = definition;
     const state = await encryptState(readSecret(app.handlerSecret), call.state);
-    const claim = { name, args: call.args, state, topics: answer.topics, track: topic };
+    const claim = { name, args: call.args, state, topics: answer.topics, track: answer.track ?? undefined };
     const signed = sign(app, id, call, copy({ ...claim, shared }), options.expires);
     const content = guardForms(answer.html ?? '');
     const { csrfToken } = options;
@@ -95,22 +93,29 @@ export function live<State extends object, Args extends object = Record<string, 
     const start = html`<${element} id="${id}" data-phx-session="${signed}"${attributes}>`;
     return html`${start}${rawHtml(content)}</${element}>`;
   };
+  // It throws at once, because a render that has forgotten `await` would leave a rejection unhandled.
+  const part: typeof first = (...args) => {
+    checkNotNested(name);
+    return first(...args);
+  };
   const test = async (user?: LiveUser, args?: Args, options: LiveOptions<State> = {}) => {
     const { call, answer } = await begin(name, definition, user, args, options);
-    return new TestPage<State>(definition, call, answer);
+    return new TestPage<State>(definition, call, answer, options.query);
   };
   return Object.assign(Object.defineProperty(part, 'name', { value: name }), { test, definition });
 }
 
 /**
- * Returns the tag that loads the script of live pages from the nodes. Put it into your layout, with
- * the `nonce` of your content security policy if you have one.
+ * Returns the tags that load the script of live pages from the nodes. Put them into your layout, with
+ * the `nonce` of your content security policy if you have one. An inline script shows a notice and
+ * tries again while the nodes are down, unless `retry` is false.
  */
-export function liveScript(options: AppOptions & { nonce?: string } = {}): Html {
+export function liveScript(options: AppOptions & { nonce?: string; retry?: boolean } = {}): Html {
   // An application may pass the options of its parts.
-  checkOptions<LiveOptions<object> & typeof options>('liveScript(options)', options, ['nonce', ...OPTIONS]);
+  checkOptions<LiveOptions<object> & typeof options>('liveScript(options)', options, ['nonce', 'retry', ...OPTIONS]);
   const nonce = options.nonce && html` nonce="${options.nonce}"`;
-  return html`<script defer src="${requireApp(options).pages[0]}/v1/live.js"${nonce}></script>`;
+  const loader = options.retry !== false && html`<script${nonce}>${rawHtml(LOADER)}</script>`;
+  return html`${loader}<script defer src="${requireApp(options).pages[0]}/v1/live.js"${nonce}></script>`;
 }
 
 /**
@@ -134,6 +139,8 @@ export function liveHandler(
         throw new WaxwingError('invalid', `two parts have the name '${item.name}'`, 'rename one');
       }
       definitions.set(item.name, item.definition as Definition);
+    } else if (typeof item === 'function' && 'isComponent' in item) {
+      throw new WaxwingError('invalid', 'liveHandler takes no component', 'pass only the part that renders it');
     } else if (isObject(item) && 'pattern' in item && 'answer' in item && !('decide' in item)) {
       topics.push(item as unknown as AnyStateful);
     } else if (!others && (typeof item === 'function' || (isObject(item) && 'decide' in item))) {
@@ -230,25 +237,13 @@ function checkDefinition(name: string, definition: Definition): Definition {
   if (typeof name !== 'string' || !/^[\w-]{1,64}$/.test(name)) {
     fail('has an invalid name', 'use 1 to 64 of A-Z, a-z, 0-9, _ and -');
   }
-  if (typeof definition?.render !== 'function') fail('has no render', 'add render: () => html`…`');
-  const { state = {}, events = {}, shared = false, element = 'div', uploads = {} } = definition;
-  for (const member of Object.keys(definition)) {
-    if (MEMBERS.includes(member)) continue;
-    fail(`has the unknown member '${member}'`, `use ${MEMBERS.join(', ')}`);
-  }
+  checkMembers(`the part '${name}'`, definition, MEMBERS);
+  const { shared = false, element = 'div', uploads = {} } = definition;
   if (typeof shared !== 'boolean') fail('has an invalid `shared`', 'write true or false');
   if (typeof element !== 'string' || !/^[a-z][a-z\d-]*$/.test(element) || NO_ROOT.test(element)) {
     fail('has an invalid `element`', "name one that contains other elements, such as 'tr', but no form");
   }
   if (!isObject(uploads)) fail('has invalid `uploads`', 'write uploads: { receipt: {} }');
-  if (!isObject(state)) fail('has no object as its state', 'write state: { count: 0 }');
-  checkState(name, definition, state);
-  for (const [member, value] of Object.entries(state)) {
-    if (value === undefined) fail(`has no JSON in state.${member}`, 'use null');
-  }
-  for (const [event, run] of Object.entries(events)) {
-    if (typeof run !== 'function') fail(`has an invalid events.${event}`, 'write a function');
-  }
   return definition;
 }
 
@@ -277,7 +272,7 @@ async function begin(
   if (definition.url && query === undefined) {
     fail('has `url`, and needs the query', 'write part(user, args, { query: req.query })');
   }
-  checkState(name, definition, state);
+  checkState(`the part '${name}'`, definition, state);
   const first = { name, namespace, user: sub, info, args, state: completeState(definition, state) };
   const call = copy<FirstCall>(first);
   // With the real token, a form works before the script has loaded.

@@ -24,7 +24,7 @@ export interface LiveContext<State, Args> {
   state: State;
   /** The tenant. The first HTML has it only if the view names it. */
   namespace?: string;
-  /** `render` and `title` of a shared part receive neither `user` nor `info`. */
+  /** `render`, `title` and `topics` of a shared part receive neither `user` nor `info`. */
   user?: string;
   info?: Json;
   /** The first 100 users in the topic of `track`. The list is empty for the first HTML. */
@@ -36,10 +36,12 @@ export interface LiveContext<State, Args> {
 export interface LiveRender<State, Args> extends LiveContext<State, Args> {
   /** Makes the browser load an address. The first HTML is then empty. */
   redirect: (to: string) => void;
-  /** The fields of a change, or of a submit with `keepForm()`. It is empty for other renders. */
+  /** The fields of a change, or of a submit with `keepForm()`. Only the event's owner sees them, in that render. */
   readonly form: URLSearchParams;
   /** The value for a hidden input. When the page posts the form, it sends the option `csrfToken`. */
   csrfToken: string;
+  /** `await renderToString(editor({ id }))` returns the HTML of components, for a template engine. */
+  renderToString: (markup: Html) => Promise<string>;
 }
 
 /** The limits of one file input. */
@@ -74,11 +76,13 @@ export interface UploadStorage {
 }
 
 /** What the function of an event receives. The page can send any values, so check them. */
-export interface LiveEvent<State, Args> extends LiveRender<State, Args> {
+export interface LiveEvent<State, Args> extends Omit<LiveRender<State, Args>, 'renderToString'> {
   /** The attributes `phx-value-*`, or the object of a hook. A hook's other JSON is in `value`. */
   payload: Record<string, Json | undefined>;
   /** The fields of the form. It is empty for other events. */
   form: URLSearchParams;
+  /** The query of the page's address. */
+  query: URLSearchParams;
   /** The names of the fields that the user has not touched. */
   unused: string[];
   /** The names of the fields that the user has touched, including boxes that are not checked. */
@@ -96,11 +100,14 @@ export interface LiveEvent<State, Args> extends LiveRender<State, Args> {
   /**
    * `patch(query)` replaces the query of the page's address, and calls `url` with it.
    * `patch(query, { replace: true })` adds no entry to the browser's history.
+   * With `merge: true`, it changes only the given names, and `null` removes one.
    */
-  patch: (query: LiveFields, options?: { replace?: boolean }) => void;
+  patch: (query: LiveFields, options?: { replace?: boolean; merge?: boolean }) => void;
+  /** `navigate(path, { replace })` goes to a path of this site, as a link does. Turbo or htmx can keep parts. */
+  navigate: (to: string, options?: { replace?: boolean }) => void;
   /** `keepForm()` keeps what the user has typed and uploaded. Call it when you check or reject a form. */
   keepForm: () => void;
-  /** `resetForm(id)` shows a form's rendered values. Default: the event's form, or else all forms. */
+  /** `resetForm(id)` shows a form's rendered values. Default: the event's form, or else all in the part or in `me`. */
   resetForm: (id?: string) => void;
   /** `closeDialog(id)` closes a `dialog` or `details`. */
   closeDialog: (id: string) => void;
@@ -118,16 +125,18 @@ export interface LiveDefinition<State, Args> {
   state?: State;
   /** The only functions that pages can call. They change `state` in place. */
   events?: Record<string, (event: LiveEvent<State, Args>) => unknown>;
+  /** Functions like events that only components can call, with `callParent`. */
+  methods?: Record<string, (event: LiveEvent<State, Args>) => unknown>;
   /** Sets the state from `query`: for the first HTML, after a patch link, and after going back. */
   url?: (context: LiveContext<State, Args> & { query: URLSearchParams }) => unknown;
   /** Returns `Html`, or the text from a template engine. A plain string is not escaped. */
   render: (context: LiveRender<State, Args>) => Rendered | Promise<Rendered>;
   /** The title of the page. */
   title?: string | ((context: LiveContext<State, Args>) => string | Promise<string>);
-  /** A list, or `(args, state) => list`. A message in one of these topics renders the part. */
-  topics?: readonly string[] | ((args: Args, state: State) => readonly string[]);
-  /** A topic, or `(args) => topic`, in which the user is listed as online. */
-  track?: string | ((args: Args) => string);
+  /** A list, or `(args, state, context) => list`, also async. A message in one of these topics renders the part. */
+  topics?: Topics | ((args: Args, state: State, context: LiveContext<State, Args>) => Topics | Promise<Topics>);
+  /** A topic, or `(args, state) => topic`, in which the user is listed as online. The function may return `null`. */
+  track?: string | ((args: Args, state: State) => string | null);
   /** Renders without a user, and once for all viewers with equal args and state. */
   shared?: boolean;
   /** The element around the rendered HTML, such as `tr`. Default: `div`. */
@@ -137,6 +146,28 @@ export interface LiveDefinition<State, Args> {
 }
 
 type Rendered = Html | string | Answer | void;
+type Topics = readonly string[];
+
+/** In a component, `${me}` is an id that is unique in the page and valid in CSS. `me.save` names the event `save`. */
+export type Me<Event extends string> = Readonly<Record<Event, string>> & { toString(): string };
+
+/** What the function of a component's event receives. */
+export interface ComponentEvent<State, Args, Event extends string = string> extends LiveEvent<State, Args> {
+  me: Me<Event>;
+  /**
+   * `callParent(name, payload)` runs a function of the parent's `methods` or `events` after this event,
+   * in the same request. If that function refuses, no state changes.
+   */
+  callParent: (name: string, payload?: Record<string, Json>) => void;
+}
+
+/** The definition of a component. Its members are those of a part, and also receive `me`. */
+export interface ComponentDefinition<State, Args, Event extends string = string> {
+  state?: State;
+  events?: Record<Event, (event: ComponentEvent<State, Args>) => unknown>;
+  methods?: Record<string, (event: ComponentEvent<State, Args>) => unknown>;
+  render: (context: LiveRender<State, Args> & { me: Me<Event> }) => Rendered | Promise<Rendered>;
+}
 
 /** What a view passes to a part, besides the user and the args. */
 export interface LiveOptions<State> extends AppOptions {
@@ -159,6 +190,8 @@ export interface LiveAnswer extends Answer {
   html?: string;
   state?: Record<string, Json>;
   topics?: string[];
+  /** The topic that lists the user as online. */
+  track?: string | null;
   title?: string;
   /** The new query. */
   url?: string;
@@ -179,6 +212,8 @@ export interface LiveCall {
   info?: Json;
   people?: LivePerson[];
   people_count?: number;
+  /** The topic of `people`. */
+  track?: string;
   event?: string;
   payload?: Json;
   form?: LiveFields;

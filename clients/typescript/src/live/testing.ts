@@ -1,15 +1,19 @@
 // Sends the calls of a node to one part, in an application's tests.
 import { WaxwingError } from '../errors.js';
 import type { Json } from '../model.js';
-import { accepted, answerCall, copy, isKept, pushesOf, toParams, type Definition } from './answers.js';
+import { answerCall, type Definition } from './answers.js';
+import { joinState, splitState } from './component.js';
+import { isKept, NAVIGATE, pushesOf } from './events.js';
 import { findTimer } from './markup.js';
 import type { LiveAnswer, LiveCall, LiveFields, LivePerson, UploadStorage } from './model.js';
 import { receiveUpload } from './upload-route.js';
 import { FIELD_PREFIX, limitsOf, ticketOf, type Uploads } from './uploads.js';
+import { accepted, copy, toParams, type Values } from './values.js';
 
 /**
  * A part in a test. Each method returns the answer that a node would receive. A refusal throws a
- * `WaxwingError` with the reason as its `code`.
+ * `WaxwingError` with the reason as its `code`. A component's event has its path, as in
+ * `Editor:7/save`, or without an id `Picker/choose`.
  *
  *     const page = await counter.test('ann');
  *     await page.send('add');
@@ -19,7 +23,15 @@ export class TestPage<State> {
   /** The last HTML. */
   html: string;
   state: State;
-  /** Set it, and call `render`, to test who is online. */
+  /** The state that differs from the default, for each component: `{ 'Editor:7': { … } }`. */
+  components: Record<string, Record<string, Json>> = {};
+  /** The query of the address. It follows `patch`, and events receive it. */
+  query: URLSearchParams;
+  /** The addresses of all calls of `navigate`. */
+  navigations: string[] = [];
+  /** The topic that lists the user as online. */
+  track: string | null;
+  /** Set it, and call `render`, to test who is online. A new `track` clears it. */
   people: LivePerson[] = [];
   /** The texts of all calls of `flash`. */
   flashes: string[] = [];
@@ -34,7 +46,10 @@ export class TestPage<State> {
     private readonly definition: Definition,
     private readonly first: Omit<LiveCall, 'type'>,
     answer: LiveAnswer,
+    query: LiveFields = '',
   ) {
+    this.query = toParams(query);
+    this.track = answer.track ?? null;
     this.html = answer.html ?? '';
     this.state = first.state as State;
   }
@@ -96,15 +111,22 @@ export class TestPage<State> {
   }
 
   private async call(members: Omit<LiveCall, 'name'>): Promise<LiveAnswer> {
-    const present = { state: this.state, people: this.people, people_count: this.people.length };
-    const call = { ...copy<LiveCall>({ ...this.first, ...present }), ...members, may_skip_render: true };
+    const state = joinState(this.state as Values, this.components);
+    const present = { state, people: this.people, people_count: this.people.length, track: this.track ?? undefined };
+    const query = toParams(members.query ?? this.query);
+    const call = { ...copy<LiveCall>({ ...this.first, ...present }), ...members, query, may_skip_render: true };
     const result = await answerCall(this.definition, call, { uploads: () => this.uploads });
     const answer = accepted(call.name, copy<LiveAnswer>(result));
     this.flashes.push(...pushesOf(answer, 'waxwing:flash').map((it) => (it as { text: string }).text));
     this.kept = isKept(answer);
-    this.replaced = answer.replace === true;
+    const navigations = pushesOf(answer, NAVIGATE) as { to: string; replace: boolean }[];
+    this.navigations.push(...navigations.map(({ to }) => to));
+    this.replaced = answer.replace === true || navigations.some(({ replace }) => replace);
+    this.query = toParams(answer.url ?? query);
     this.html = answer.html ?? this.html;
-    this.state = (answer.state as State | undefined) ?? this.state;
+    if (answer.state) [this.state, this.components] = splitState(answer.state) as [State, typeof this.components];
+    const { track = this.track } = answer;
+    if (track !== this.track) [this.track, this.people] = [track, []];
     return answer;
   }
 }

@@ -4,7 +4,7 @@ import { refuse } from '../http/calls.js';
 import { checkNames, toJson } from '../input.js';
 import { jobRow, SECONDS_MAX } from '../jobs.js';
 import { withDigits } from '../json.js';
-import { copy, isObject, isRefusal, returnsState, type Values } from '../live/answers.js';
+import { copy, isObject, isRefusal, returnsState, type Values } from '../live/values.js';
 import type { Json } from '../model.js';
 import { eventRow, type StateAnswer, type StateCall, type StateEffect } from '../state.js';
 import type { StatefulDefinition, StatefulEvent } from './model.js';

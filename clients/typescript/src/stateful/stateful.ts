@@ -2,7 +2,7 @@
 import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { refuse } from '../http/calls.js';
-import { isObject } from '../live/answers.js';
+import { isObject } from '../live/values.js';
 import type { StateAnswer, StateCall } from '../state.js';
 import { answerState, stateText, type Definition } from './answers.js';
 import type { StatefulDefinition } from './model.js';

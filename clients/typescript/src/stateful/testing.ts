@@ -1,6 +1,6 @@
 // Sends the calls of a node to one topic with state, in an application's tests.
 import { WaxwingError } from '../errors.js';
-import { accepted, copy } from '../live/answers.js';
+import { accepted, copy } from '../live/values.js';
 import type { Json } from '../model.js';
 import type { StateCall, StateEffect } from '../state.js';
 import { answerState, type Definition } from './answers.js';

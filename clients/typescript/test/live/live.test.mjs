@@ -9,6 +9,7 @@ import express from 'express';
 import ts from 'typescript';
 import { html, live, liveHandler, liveScript, rawHtml, refuse, Routes } from 'waxwing-client';
 import { encryptState } from '../../dist/esm/live/first-state.js';
+import { LOADER } from '../../dist/esm/live/loader.js';
 import { VECTORS } from '../nodes.mjs';
 import { answerOf, serve, signed } from './calls.mjs';
 
@@ -164,7 +165,8 @@ test('first HTML has a token for its part', async () => {
   assert.equal(signature, mac.digest('base64url'));
   assert.equal(read(await counter()).claims.sub, undefined);
   const source = `${VECTORS.means.pages[0]}/v1/live.js`;
-  assert.equal(String(liveScript()), `<script defer src="${source}"></script>`);
+  const tag = `<script defer src="${source}"></script>`;
+  assert.deepEqual([`${liveScript()}`, `${liveScript({ retry: false })}`], [`<script>${LOADER}</script>${tag}`, tag]);
 });
 
 test('id depends on args but not their order', async () => {

@@ -1,6 +1,6 @@
 // An application in TypeScript. `live.test.mjs` checks its types, and does not run it.
 import { createServer } from 'node:http';
-import { handler, html, live, liveHandler, refuse, Routes, stateful } from 'waxwing-client';
+import { component, handler, html, js, live, liveHandler, refuse, Routes, stateful } from 'waxwing-client';
 import type { StateCall } from 'waxwing-client';
 
 const counter = live('counter', {
@@ -16,6 +16,15 @@ const board = live('board', {
   topics: ({ team }: { team: number }) => [`team:${team}`],
   render: async ({ args, redirect }) => (args.team > 0 ? html`${args.team}` : redirect('/')),
 });
+
+const editor = component('Editor', {
+  state: { isOpen: false },
+  events: { open: ({ state, callParent }) => (state.isOpen ? callParent('close') : undefined) },
+  render: ({ me }) => html`${js.toggle(`#${me}`).push(me.open)}`,
+});
+// @ts-expect-error The component has no such event.
+component('Wrong', { events: { open() {} }, render: ({ me }) => html`${me.opne}` });
+live('list', { render: () => html`${editor({ id: 7, title: 'Plan' }, { state: { isOpen: true } })}` });
 
 createServer(liveHandler(counter, board, new Routes()));
 export const POST: (request: Request) => Promise<Response> = liveHandler(counter, { app: '' });

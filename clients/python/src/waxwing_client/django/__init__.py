@@ -18,6 +18,8 @@ from ..jobs import (
 from ..state import Refused, event
 from .actions import close_dialog, flash, keep_form, reset_form, skip_render, upload_error
 from .client import client, use
+from .commands import Commands, js
+from .component import Component, render_component
 from .form import FormData, FormErrors, sent_form
 from .handler import handler
 from .job_class import Job
@@ -32,6 +34,8 @@ from .upload_view import upload_handler
 from .uploads import Upload
 
 __all__ = [
+    "Commands",
+    "Component",
     "FormData",
     "FormErrors",
     "Job",
@@ -54,6 +58,7 @@ __all__ = [
     "handler",
     "job",
     "job_topic",
+    "js",
     "keep_form",
     "later",
     "page_token",
@@ -61,6 +66,7 @@ __all__ = [
     "publish_in_transaction",
     "put_row",
     "remove_row",
+    "render_component",
     "render_live",
     "reset_form",
     "send_event",

@@ -6,29 +6,42 @@ after an event and later renders see the same values, and a shared part's render
 
 from __future__ import annotations
 
+import hashlib
+import json
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from inspect import iscoroutinefunction
 from typing import Any
 
 from asgiref.sync import async_to_sync
-from django.core.exceptions import PermissionDenied
+from django.core.exceptions import ImproperlyConfigured, PermissionDenied
 from django.db import connections, transaction
 from django.http import Http404, QueryDict
 
-from .._annotations import arguments_of
-from .._convert import convert, plain, takes_list
+from .._annotations import arguments_of, member_of
+from .._convert import convert, names_type, plain, takes_list
 from .._json import dumps
 from ._accounts import without_key
+from ._context import warn_once
 from ._locale import LANGUAGE, ZONE, in_locale
 from ._tenant import in_tenant_with_hooks
-from .actions import RunningEvent, running
+from .actions import NAVIGATE, RunningEvent, drop_effect, running
+from .base import (
+    Json,
+    LiveBase,
+    annotations_of,
+    check_args,
+    dump_state,
+    is_event,
+    is_reserved,
+    load_state,
+    state_of,
+)
 from .client import setting
+from .component import STATE_KEY, Child, Component, Tree, with_children
 from .form import FormData
-from .part import Live, Refused, annotations_of, find, is_event, is_reserved
+from .part import Live, Refused, find
 from .uploads import delete_after_commit, read_form
-
-Json = dict[str, Any]
 
 #: The script sends this event in place of showing a row of another language or time zone.
 _RENDER_EVENT = "waxwing:render"
@@ -77,55 +90,93 @@ def run(cls: type[Live], call: Json) -> Json:
             return _run_event(cls, call)
         result: Json = {}
         if call["type"] == "live_url":
-            result = _change(create(cls, call), call, None)
+            part = create(cls, call)
+            result, before = part._answer, dict(vars(part))
+            _visit(part, FormData._of(call["query"]))
+            _set_state(result, call, _state_after(part, before), _stored(call))
         return result | _render(cls, call, result)
 
 
+def part_id(call: Json) -> str:
+    """Return the id of the part's element."""
+    args = json.dumps(call["args"], sort_keys=True)
+    return f"{call['name']}-{hashlib.sha256(args.encode()).hexdigest()[:16]}"
+
+
 def _run_event(cls: type[Live], call: Json) -> Json:
+    path = call["event"].rpartition("/")[0]
+    children: list[Child] = []
+    if path:
+        tree, _ = _tree(cls, call)
+        tree.wanted = path
+        tree.render()
+        if "redirect" in tree.part._answer:
+            return {"redirect": tree.part._answer["redirect"]}
+        if path not in tree.children:
+            text = f"{cls._name} renders no component {path!r:.80}"
+            raise Refused("unknown_event", f"{text}; name an event as in {{{{ me.save }}}}")
+        children = list(tree.children.values())
     part = create(cls, call)
     with ExitStack() as files:
         form, keys = read_form(call, cls._upload_limits, files) if "form" in call else (None, [])
-        with running(event := RunningEvent(part._answer, form)):
-            result = _change(part, call, form)
+        event = RunningEvent(part._answer, form, dict(call.get("query") or {}), path)
+        event.element_id = children[-1].element_id if children else None
+        with running(event):
+            result = _change(part, children, call, event)
             is_changed = result.keys() & {"state", "url", "redirect"}
             is_skipped = event.skips_render and call.get("may_skip_render") and not is_changed
-            result |= {"render": False} if is_skipped else _render(cls, call, result)
+            result |= {"render": False} if is_skipped else _render(cls, call, result, event)
+    if "redirect" in result:
+        drop_effect(result, NAVIGATE)
     if keys and not event.keeps_form:
         delete_after_commit(keys)
     return result
 
 
-def _render(cls: type[Live], call: Json, change: Json) -> Json:
+def _render(cls: type[Live], call: Json, change: Json, event: RunningEvent | None = None) -> Json:
     """Return the members that a render adds to the answer `change`."""
     if "redirect" in change:
         return {}
     call = call | {"state": change.get("state", call["state"])}
-    part = create(cls, call | {"user": None, "info": None} if cls.shared else call)
-    for value in vars(part).values():
-        if isinstance(value, FormData):
-            value._hides_errors = True
-    html = part.render()
+    tree, result = _tree(cls, call)
+    tree.event, part = event, tree.part
+    html = tree.render()
     if "redirect" in part._answer:
         return {"redirect": part._answer["redirect"]}
-    if not isinstance(html, str):
-        kind = type(html).__name__
-        raise TypeError(f"{cls._name}.render returns a {kind}; return the HTML as a str")
-    result = {"html": html, "topics": _topics_of(part)}
+    result |= {"html": html, "topics": _topics_of(part)}
     if (title := part.get_title()) is not None:
         result["title"] = str(title)
+    if call["type"] != "live_render" and tree.stored.keys() - tree.children.keys():
+        shown = {path: it for path, it in tree.stored.items() if path in tree.children}
+        result["state"] = with_children(call["state"], shown)
     return result
+
+
+def _tree(cls: type[Live], call: Json) -> tuple[Tree, Json]:
+    """Prepare a render. Also return the answer's member `track`, on which the people depend."""
+    part = create(cls, call | {"user": None, "info": None} if cls.shared else call)
+    result: Json = {}
+    # Older programs have their own methods and values with this name.
+    overrides = callable(member_of(cls, "get_track")) and not is_event(cls, "get_track")
+    if cls.track is not None:
+        topic = result["track"] = part.get_track() if overrides else part._format(cls.track)
+        if topic is not None and not (topic and isinstance(topic, str)):
+            hint = "get_track must return a topic or None; rename a method with another purpose"
+            raise ValueError(f"{cls._name} has the track {topic!r:.80}; {hint}")
+        if topic != call.get("track", topic):
+            part.people, part.people_count = [], 0
+    elif overrides:
+        warn_once(f"{cls._name}.get_track lists no user as online; for that, also set track")
+    return Tree(part, part_id(call), _stored(call)), result
+
+
+def _stored(call: Json) -> dict[str, Json]:
+    return dict(call["state"].get(STATE_KEY, {}))
 
 
 def create(cls: type[Live], call: Json) -> Live:
     """Return a part that shares no value with the call, the class or another part."""
-    values = read_args(cls, plain(call["args"]))
-    state = plain(call["state"])
-    for name, kind in state_of(cls).items():
-        try:
-            values[name] = convert(state[name], kind)
-        except (KeyError, ValueError):  # A deployment has added the name, or changed its type.
-            values[name] = convert(dump_state(cls, {name: getattr(cls, name)})[name], kind)
-    part = cls(values)
+    part = cls(read_args(cls, plain(call["args"])) | load_state(cls, call["state"]))
     part.user, part.info = call.get("user"), without_key(call.get("info"))
     part.namespace = call.get("namespace") or setting().get("NAMESPACE") or None
     part.people = [_person(**it) for it in call.get("people", [])]
@@ -137,35 +188,16 @@ def _person(info: Any = None, **members: Any) -> Json:
     return members if (info := without_key(info)) is None else members | {"info": info}
 
 
-def state_of(cls: type[Live]) -> dict[str, Any]:
-    """Return the names of the state, with their types."""
-    return {name: kind for name, kind in annotations_of(cls).items() if hasattr(cls, name)}
-
-
 def read_args(cls: type[Live], args: Json) -> Json:
     """Return the args with their types. Raise ValueError if the class can't have them."""
     kinds, values = annotations_of(cls), {}
-    for name in args.keys() - {LANGUAGE, ZONE}:
-        if name[0] == "_" or is_reserved(name) or hasattr(cls, name):
-            raise ValueError(f"{cls._name} uses the name {name}; give the argument another name")
+    check_args(cls, names := args.keys() - {LANGUAGE, ZONE})
+    for name in names:
         try:
             values[name] = convert(args[name], kinds.get(name, Any))
         except ValueError as error:
             raise ValueError(f"the argument {name} of {cls._name} is wrong: {error}") from None
-    if missing := kinds.keys() - state_of(cls).keys() - values.keys():
-        raise ValueError(f"{cls._name} lacks {', '.join(sorted(missing))}; pass it to the tag")
     return values
-
-
-def dump_state(cls: type[Live], values: Mapping[str, Any]) -> Json:
-    """Return values of the state as JSON. Raise TypeError if one would not be read again."""
-    kinds, state = annotations_of(cls), {}
-    for name, value in values.items():
-        try:
-            state[name] = plain(convert(plain(value), kinds[name]))
-        except (ValueError, TypeError) as error:
-            raise TypeError(f"the state {cls._name}.{name} can't be stored: {error}") from None
-    return state
 
 
 def _topics_of(part: Live) -> list[str]:
@@ -177,41 +209,72 @@ def _topics_of(part: Live) -> list[str]:
     return list(topics)
 
 
-def _change(part: Live, call: Json, form: FormData | None) -> Json:
-    """Run the event or `on_url`. Return the answer without its HTML."""
-    cls, result, before = type(part), part._answer, dict(vars(part))
-    if call["type"] == "live_url":
-        _visit(part, FormData._of(call["query"]))
-    else:
-        if not is_event(cls, call["event"]):
-            hint = "define a method with @event"
-            raise Refused("unknown_event", f"{cls._name} has no {call['event']!r:.80}; {hint}")
-        payload = call.get("payload")
-        values = payload if isinstance(payload, dict) else {}
-        response = _invoke(getattr(part, call["event"]), values, form=form, payload=payload)
-        if isinstance(response, Mapping):
-            result["response"] = dict(response)
-        elif response is not None:
-            hint = "return a dict or nothing; to load another page, call self.redirect"
-            raise TypeError(f"{call['event']} returns a {type(response).__name__}; {hint}")
-        if "url" in result:
-            _visit(part, QueryDict(result["url"][1:]))
-    _check_assignments(part, before)
-    state = dump_state(cls, {name: getattr(part, name) for name in state_of(cls)})
-    if dumps(state) != dumps(call["state"]):
-        result["state"] = state
+def _change(part: Live, children: list[Child], call: Json, event: RunningEvent) -> Json:
+    """Run the event of the last child, or else of the part. Return the answer without its HTML."""
+    result, stored = part._answer, _stored(call)
+    components = [it.create(part, stored) for it in children]
+    for it in components:
+        it._parent_calls = []
+    owners: list[LiveBase] = [part, *components]
+    before = [dict(vars(it)) for it in owners]
+    name = call["event"].rpartition("/")[2] if children else call["event"]
+    if not is_event(type(owner := owners[-1]), name):
+        hint = "define a method with @event; a component names its events as in {{ me.save }}"
+        raise Refused("unknown_event", f"{owner._name} has no {name!r:.80}; {hint}")
+    method, payload = getattr(owner, name), call.get("payload")
+    values = payload if isinstance(payload, dict) else {}
+    special = {"form": event.form, "payload": payload} | _query_for(method, values, event)
+    response = _invoke(method, values, **special)
+    if isinstance(response, Mapping):
+        result["response"] = dict(response)
+    elif response is not None:
+        hint = "return a dict or nothing; to load another page, call self.redirect"
+        raise TypeError(f"{name} returns a {type(response).__name__}; {hint}")
+    for at, component in reversed(list(enumerate(components))):
+        _call_parent(component, owners[at], event)
+        stored[children[at].path] = children[at].changes(_state_after(component, before[at + 1]))
+    if "url" in result:
+        _visit(part, QueryDict(result["url"][1:]))
+    _set_state(result, call, _state_after(part, before[0]), stored)
     return result
 
 
-def _check_assignments(part: Live, before: Json) -> None:
-    """Raise TypeError if the event has set an attribute that no render would see."""
-    cls = type(part)
-    for name in vars(part).keys() - state_of(cls).keys():
+def _query_for(method: Callable[..., Any], values: Json, event: RunningEvent) -> Json:
+    """Return the parameter `query`, unless the method takes a page's value under this name."""
+    for name, kind, is_required in arguments_of(method):
+        is_open = kind is Any and is_required and name not in values
+        if name == "query" and (is_open or names_type(kind, "QueryDict")):
+            return {name: FormData._of(event.query)}
+    return {}
+
+
+def _call_parent(child: Component, parent: LiveBase, event: RunningEvent) -> None:
+    """Make the calls of `call_parent`. Their values come from code, and need no conversion."""
+    for name, values in child._parent_calls or ():
+        cls = type(parent)
+        is_own = isinstance(name, str) and name[:1] != "_" and not is_reserved(cls, name)
+        if not (is_own and callable(member_of(cls, name))):
+            text = f"{child._name} calls {name!r:.80}, which its parent lacks"
+            raise ImproperlyConfigured(f"{text}; define this method in {parent._name}")
+        method = getattr(parent, name)
+        _finish(method, _query_for(method, values, event) | values)
+
+
+def _state_after(owner: LiveBase, before: Json) -> Json:
+    """Return the state as JSON. Raise TypeError for a new attribute that no render would see."""
+    cls = type(owner)
+    for name in vars(owner).keys() - state_of(cls).keys():
         is_cached_property = hasattr(getattr(cls, name, None), "__get__")
-        is_unchanged = name in before and before[name] is getattr(part, name)
+        is_unchanged = name in before and before[name] is getattr(owner, name)
         if not (name.startswith("_") or is_cached_property or is_unchanged):
             hint = "state needs a type and a default in the class, as in count: int = 0"
             raise TypeError(f"{cls._name}.{name} is no state, so its new value is lost; {hint}")
+    return dump_state(cls, {name: getattr(owner, name) for name in state_of(cls)})
+
+
+def _set_state(result: Json, call: Json, own: Json, stored: dict[str, Json]) -> None:
+    if dumps(state := with_children(own, stored)) != dumps(call["state"]):
+        result["state"] = state
 
 
 def _visit(part: Live, query: QueryDict) -> None:
@@ -235,4 +298,8 @@ def _invoke(method: Callable[..., Any], values: Mapping[str, Any], **special: An
         elif is_required:
             hint = "" if special.get("form") is None else "; read fields from the parameter form"
             raise Refused("bad_argument", f"{name} is missing{hint}")
+    return _finish(method, arguments)
+
+
+def _finish(method: Callable[..., Any], arguments: Json) -> Any:
     return (async_to_sync(method) if iscoroutinefunction(method) else method)(**arguments)

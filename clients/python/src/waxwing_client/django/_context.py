@@ -16,7 +16,7 @@ from .form import sent_form
 from .publish import log
 
 if TYPE_CHECKING:
-    from .part import Live
+    from .base import LiveBase
 
 #: The script replaces it by the page's token when it posts a form.
 CSRF_PLACEHOLDER = "waxwing-csrf"
@@ -32,9 +32,9 @@ _HINTS: dict[object, str] = {
 class PartContext(dict[str, Any]):
     """Warns when a template looks for a name that only views have. The name stays undefined."""
 
-    def __init__(self, part: Live) -> None:
+    def __init__(self, part: LiveBase, is_shared: bool) -> None:
         super().__init__(csrf_token=CSRF_PLACEHOLDER, sent_form=sent_form)
-        if not part.shared and has_accounts():
+        if not is_shared and has_accounts():
             user: Any = SimpleLazyObject(lambda: account_of(part.user))
             self.update(user=user, perms=PermWrapper(user))
         self.update(part._context(), page=part)

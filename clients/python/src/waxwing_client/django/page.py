@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import re
 from typing import Any
@@ -17,11 +16,13 @@ from .._convert import plain
 from .._tenant import tenant_of
 from ..tokens import TokenTooLongError
 from ._accounts import user_of, with_key
-from ._calls import create, dump_state, read_args, run, state_of
+from ._calls import part_id, read_args, run
 from ._context import CSRF_PLACEHOLDER, warn_once
 from ._first_state import encrypt_state
 from ._locale import current_locale, locale_name
+from .base import dump_state, state_of
 from .client import client
+from .component import check_not_nested, find_component
 from .part import Live, Refused, find
 from .upload_view import describe
 
@@ -44,9 +45,12 @@ def render_live(
     **values: Any,
 ) -> SafeString:
     """Return the HTML of `{% live %}`, for a view or another template engine."""
+    check_not_nested(part)
     name = part if isinstance(part, str) else part._name
     if (cls := find(name)) is None:
         hint = "define the class in live.py of an app in INSTALLED_APPS"
+        if find_component(name):
+            hint = f'it is a component, so write {{% component "{name}" %}} inside a part'
         raise ImproperlyConfigured(f"no live part has the name {name!r}; {hint}")
     state = {it: values.pop(it, getattr(cls, it)) for it in state_of(cls)}
     namespace = tenant_of(namespace)
@@ -69,11 +73,11 @@ def render_live(
     call["state"] = first.get("state", call["state"])
     claim = {"name": name, "args": call["args"], "state": encrypt_state(call["state"])}
     claim["topics"] = first["topics"]
-    if cls.track is not None:
-        claim["track"] = create(cls, call)._format(cls.track)
+    if first.get("track"):
+        claim["track"] = first["track"]
     if cls.shared:
         claim["shared"] = True
-    id = f"{name}-{hashlib.sha256(json.dumps(call['args']).encode()).hexdigest()[:16]}"
+    id = part_id(call)
     rights = {"subscribe": f"lv:{id}", "claims": {"live": claim}}
     info = with_key(request, call["info"])
     try:

@@ -19,7 +19,9 @@ from ..testing.fake import Fake
 from ._accounts import OUTDATED, find_outdated
 from ._calls import answer
 from ._first_state import decrypt_state
+from .actions import NAVIGATE
 from .client import _current, use
+from .component import STATE_KEY, with_children
 from .page import render_live
 from .part import Live, Refused
 from .pieces import CapturedPieces as CapturedPieces
@@ -61,7 +63,8 @@ class LivePage:
         assert page.state == {"count": 2}
 
     `values` are the arguments of `{% live %}`, and `query` is that of the first address. Each
-    method returns the new HTML, or raises `Refused` with the reason in `code`.
+    method returns the new HTML, or raises `Refused` with the reason in `code`. A component's
+    event has its path, as in `Editor:7/save`, or without an id `Picker/choose`.
     """
 
     def __init__(
@@ -70,16 +73,17 @@ class LivePage:
         request = HttpRequest()
         vars(request).update(GET=QueryDict(query.removeprefix("?")), user=user and _User(user))
         with use(fake := _fake()):
-            self._join(render_live(request, part, **values), "", fake)
+            self._join(render_live(request, part, **values), "", fake, request.GET)
 
     @classmethod
     def of(cls, response: HttpResponse | Any, name: str = "") -> LivePage:
         """Return the first part in a response of Django's test client, or that with this name."""
         page = cls.__new__(cls)
-        page._join(response.content.decode(), name, _fake())
+        request = getattr(response, "wsgi_request", getattr(response, "asgi_request", None))
+        page._join(response.content.decode(), name, _fake(), (request or HttpRequest()).GET)
         return page
 
-    def _join(self, html: str, name: str, fake: Fake) -> None:
+    def _join(self, html: str, name: str, fake: Fake, query: QueryDict) -> None:
         tokens = re.findall(r'data-phx-session="[^".]*\.([^".]*)', html)
         every = (loads(urlsafe_b64decode(it + "==")) for it in tokens)
         claims = next((it for it in every if name in ("", it["live"]["name"])), None)
@@ -98,7 +102,15 @@ class LivePage:
         self.namespace: str = claims.get("namespace", "default")
         #: The state, as JSON.
         self.state: dict[str, Any] = state
-        #: Who is online. Set it, and call `render`: `[{"key": "ann"}]`.
+        #: The state that differs from the default, for each component: `{"Editor:7": {…}}`.
+        self.components: dict[str, dict[str, Any]] = {}
+        #: The query of the address. It follows `patch`, and events receive it.
+        self.query: QueryDict = query.copy()
+        #: The addresses of all calls of `navigate`.
+        self.navigations: list[str] = []
+        #: The topic that lists the user as online.
+        self.track: str | None = self._claim.get("track")
+        #: Who is online. Set it, and call `render`: `[{"key": "ann"}]`. A new `track` clears it.
         self.people: list[dict[str, Any]] = []
         #: The last HTML.
         self.html: str = ""
@@ -157,8 +169,7 @@ class LivePage:
 
     def patch(self, query: str) -> str:
         """Follow a patch link, such as `"?sort=name"`."""
-        fields = dict(QueryDict(query.removeprefix("?")).lists())
-        return self._call("live_url", self._user, query=fields)
+        return self._call("live_url", self._user, QueryDict(query.removeprefix("?"), mutable=True))
 
     def _form(self, event: str, form: Mapping[str, Any], payload: Any, **members: Any) -> str:
         fields: dict[str, list[str]] = {name: [] for name, it in form.items() if it == []}
@@ -180,10 +191,17 @@ class LivePage:
         headers["content-length"] = str(len(body))
         return receive(RequestFactory().generic("POST", path, body, headers=headers))
 
-    def _call(self, type: str, user: Mapping[str, Any], **members: Any) -> str:
-        call = {"type": type, "namespace": self.namespace, "state": self.state, **user, **members}
+    def _call(
+        self, type: str, user: Mapping[str, Any], query: QueryDict | None = None, **members: Any
+    ) -> str:
+        query = self.query if query is None else query
+        call = {"type": type, "namespace": self.namespace, **user, **members}
+        call["state"] = with_children(self.state, self.components)
+        if type != "live_render":
+            call["query"] = dict(query.lists())
         call |= {"name": self._claim["name"], "args": self._claim["args"], "may_skip_render": True}
-        if "track" in self._claim:
+        if self.track is not None:
+            call["track"] = self.track
             call |= {"people": self.people[:100], "people_count": len(self.people)}
         is_outdated = find_outdated([(call.get("user"), call.get("info"))])
         # Django's `TestCase` never commits.
@@ -195,9 +213,17 @@ class LivePage:
         effects = result.get("effects", [])
         self.flashes += [it["payload"]["text"] for it in effects if it["event"] == "waxwing:flash"]
         self.kept = any(it["event"] == "waxwing:keep" for it in effects)
-        self.replaced = "replace" in result
-        self.state = result.get("state", self.state)
+        navigations = [it["payload"] for it in effects if it["event"] == NAVIGATE]
+        self.navigations += [it["to"] for it in navigations]
+        self.replaced = "replace" in result or any(it["replace"] for it in navigations)
+        self.query = QueryDict(result["url"][1:], mutable=True) if "url" in result else query
+        if "state" in result:
+            self.state = with_children(result["state"], {})
+            self.components = result["state"].get(STATE_KEY, {})
         self.html = str(result.get("html", self.html))
+        before, self.track = self.track, result.get("track", self.track)
+        if self.track != before:
+            self.people = []
         return self.html
 
 
