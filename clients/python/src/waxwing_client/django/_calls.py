@@ -119,7 +119,7 @@ def _run_event(cls: type[Live], call: Json) -> Json:
     part = create(cls, call)
     with ExitStack() as files:
         form, keys = read_form(call, cls._upload_limits, files) if "form" in call else (None, [])
-        event = RunningEvent(part._answer, form, dict(call.get("query") or {}), path)
+        event = RunningEvent(part._answer, form, query=dict(call.get("query") or {}), path=path)
         event.element_id = children[-1].element_id if children else None
         with running(event):
             result = _change(part, children, call, event)

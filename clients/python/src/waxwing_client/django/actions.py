@@ -23,13 +23,13 @@ class RunningEvent:
 
     answer: dict[str, Any]
     form: FormData | None
+    keeps_form: bool = False
+    skips_render: bool = False
     #: The query of the page's address.
     query: dict[str, list[str]] = field(default_factory=dict)
     #: The component that owns the event, and the id of its element. The part has neither.
     path: str = ""
     element_id: str | None = None
-    keeps_form: bool = False
-    skips_render: bool = False
 
 
 current: ContextVar[RunningEvent | None] = ContextVar("event", default=None)

@@ -77,21 +77,24 @@ def js(parser: Parser, commands: Token) -> Any:
     return CommandsNode(parser, commands)
 
 
-@register.simple_tag(takes_context=True)
-def live_script(context: template.Context, nonce: object = None, retry: bool = True) -> str:
+def live_script(nonce: str = "", retry: bool = True) -> str:
     """Return the `script` elements for live parts.
 
-    `nonce` is for a Content-Security-Policy, and defaults to that of Django or django-csp. An
+    `nonce` is for a Content-Security-Policy, and the tag finds that of Django or django-csp. An
     inline script shows a notice and tries again while the nodes are down, unless `retry` is false.
     """
-    request = _request_of(context)
-    # Django 6 has a variable only with its context processor. A lazy nonce is false until its use.
-    found = [getattr(request, it, None) for it in ("csp_nonce", "_csp_nonce")]
-    texts = (str(it) for it in (nonce, context.get("csp_nonce"), *found) if it is not None)
-    attribute = format_html(' nonce="{}"', text) if (text := next(filter(None, texts), "")) else ""
+    attribute = format_html(' nonce="{}"', text) if (text := str(nonce)) else ""
     loader = format_html("<script{}>{}</script>", attribute, mark_safe(LOADER)) if retry else ""
     url = client().pages_url
     return format_html('{}<script defer src="{}/v1/live.js"{}></script>', loader, url, attribute)
+
+
+@register.simple_tag(takes_context=True, name="live_script")
+def _live_script_tag(context: template.Context, nonce: object = None, retry: bool = True) -> str:
+    # Django 6 has a variable only with its context processor. A lazy nonce is false until its use.
+    found = [getattr(_request_of(context), it, None) for it in ("csp_nonce", "_csp_nonce")]
+    texts = (str(it) for it in (nonce, context.get("csp_nonce"), *found) if it is not None)
+    return live_script(next(filter(None, texts), ""), retry)
 
 
 def _request_of(context: template.Context) -> Any:
