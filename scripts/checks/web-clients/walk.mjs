@@ -31,7 +31,7 @@ if (noChromium) {
   process.exit(NOTHING_CHECKED);
 }
 
-const [parent, browser] = [createParent(), await launchChromium()];
+const [parent, browser] = [createParent(), await launchChromium({ flags: ["--disable-gpu"] })];
 let [passed, failed] = [0, 0];
 for (const kind of chosen.length ? chosen : KINDS) {
   const seeds = values.seeds?.split(",").map(Number) ?? Array.from({ length: Number(values.fresh) }, () => randomInt(1, 1e9));
