@@ -22,6 +22,8 @@ import griffe
 ROOT = Path(__file__).resolve().parents[2]
 # The manual shows none of these modules and items.
 INTERNAL = (
+    "waxwing_client.django.part.annotations_of",
+    "waxwing_client.django.part.is_",
     "waxwing_client.jobs.child.",
     "waxwing_client.jobs.outcome.without_record",
     "waxwing_client.jobs.supervisor.",
