@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import time
 from collections.abc import Iterator
 from html import unescape
 from types import SimpleNamespace
@@ -15,9 +14,12 @@ import pytest
 from django import forms
 from django.core.exceptions import ImproperlyConfigured, PermissionDenied
 from django.core.files.uploadedfile import SimpleUploadedFile
+from django.db import connection
 from django.http import HttpRequest
 from django.template import TemplateSyntaxError
 from django.test import override_settings
+from django.test.utils import CaptureQueriesContext
+from test_accounts import ann as ann
 from test_live import reason, show
 from test_live_uploads import storage as storage
 
@@ -47,6 +49,7 @@ PAGES = {
     """{{ sent_form.title }}{% if is_open %}{% include "picking" only %}{% endif %}</li>""",
     "picking": """{% load waxwing %}{% component "Picker" on_choose="assign" %}""",
     "picker": """<p id="{{ me }}" phx-click="{{ me.choose }}">{{ text }}</p>""",
+    "rights": "{{ user }} {{ perms.auth.add_user }};",
     "account": "{% if user is None %}nobody{% else %}somebody{% endif %}",
 }
 cards: list[Any] = []
@@ -131,6 +134,11 @@ class RowEditor(Component):
         self.patch(sort="title", merge=True)
 
     @event
+    def export(self) -> None:
+        self.assign("Bob")
+        self.redirect("/export.csv")
+
+    @event
     def call(self, name: str) -> None:
         self.call_parent(name)
 
@@ -161,6 +169,10 @@ class SharedRows(RowList):
 
 class Account(Component):
     template = "account"
+
+
+class Rights(Component):
+    template = "rights"
 
 
 class AnyTemplate(Live):
@@ -255,6 +267,13 @@ def test_args_come_from_the_present_render() -> None:
     assert page.answer == {"redirect": "/moved"}
 
 
+def test_state_outlasts_a_redirect_to_a_download() -> None:
+    page = open_list()
+    page.send("RowEditor:1/export")
+    assert (page.answer["redirect"], page.state["note"]) == ("/export.csv", "ann: Bob has 1")
+    assert page.components == {"RowEditor:1": {"owner": "Bob"}}
+
+
 def test_state_of_vanished_children_is_dropped() -> None:
     page = open_list()
     for id in 1, 2:
@@ -284,6 +303,14 @@ def test_child_of_shared_part_renders_without_user() -> None:
     assert "Card 1|ann|" in open_list().html
     assert open_text('{% component "Account" %}').html == "somebody"
     assert open_text('{% component "Account" %}', SharedTemplate).html == "nobody"
+
+
+@pytest.mark.usefixtures("ann")
+def test_children_share_the_queries_for_their_user() -> None:
+    page = open_text('{% for it in "123456789" %}{% component "Rights" id=it %}{% endfor %}')
+    with CaptureQueriesContext(connection) as queries:
+        assert page.render() == "ann False;" * 9
+    assert len(queries) == 3  # the account, its permissions, and those of its groups
 
 
 def test_child_has_forms_files_and_addresses() -> None:
@@ -322,11 +349,8 @@ def test_any_id_gives_a_selector_and_an_event() -> None:
 def test_event_renders_each_of_200_rows_once() -> None:
     page = open_list(*range(200))
     renders.clear()
-    start = time.perf_counter()
-    for _ in range(10):
-        page.send("RowEditor:150/toggle")
-    print(f"{(time.perf_counter() - start) * 100:.1f} ms for an event")
-    assert len(renders) == 10 * 201
+    page.send("RowEditor:150/toggle")
+    assert len(renders) == 201
 
 
 @pytest.mark.parametrize(

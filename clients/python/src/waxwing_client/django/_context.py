@@ -29,14 +29,19 @@ _HINTS: dict[object, str] = {
 }
 
 
+def user_context(user: str | None) -> dict[str, Any]:
+    """Return `user` and `perms` for templates. They query the database at their first use."""
+    if not has_accounts():
+        return {}
+    account: Any = SimpleLazyObject(lambda: account_of(user))
+    return {"user": account, "perms": PermWrapper(account)}
+
+
 class PartContext(dict[str, Any]):
     """Warns when a template looks for a name that only views have. The name stays undefined."""
 
-    def __init__(self, part: LiveBase, is_shared: bool) -> None:
-        super().__init__(csrf_token=CSRF_PLACEHOLDER, sent_form=sent_form)
-        if not is_shared and has_accounts():
-            user: Any = SimpleLazyObject(lambda: account_of(part.user))
-            self.update(user=user, perms=PermWrapper(user))
+    def __init__(self, part: LiveBase) -> None:
+        super().__init__(part._user_context(), csrf_token=CSRF_PLACEHOLDER, sent_form=sent_form)
         self.update(part._context(), page=part)
         self._name = part._name
 

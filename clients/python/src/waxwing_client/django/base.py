@@ -78,7 +78,7 @@ class LiveBase:
         """
         if not self.template:
             raise ImproperlyConfigured(f'{self._name} has no template; set template = "NAME.html"')
-        return render_to_string(self.template, PartContext(self, self._is_in_shared_part()))
+        return render_to_string(self.template, PartContext(self))
 
     def push(self, event: str, payload: Mapping[str, Any] | None = None) -> None:
         """In an event: send an event to `handleEvent` of this page's hooks."""
@@ -149,7 +149,7 @@ class LiveBase:
         kind = type(html).__name__
         raise TypeError(f"{self._name}.render returns a {kind}; return the HTML as a str")
 
-    def _is_in_shared_part(self) -> bool:
+    def _user_context(self) -> Json:
         raise NotImplementedError
 
     def _is_in_on_url(self, parameter: str) -> bool:

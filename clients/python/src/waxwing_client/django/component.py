@@ -103,6 +103,7 @@ class Component(LiveBase):
         """In an event: call a method of the parent after this event, in the same request.
 
         Pages can't call that method unless it has `@event`. If it refuses, no state changes.
+        Let it check values that come from the page, such as an id.
         """
         if self._parent_calls is None:
             raise RuntimeError(f"call_parent needs a page; call it in an @event of {self._name}")
@@ -111,8 +112,8 @@ class Component(LiveBase):
     def _context(self) -> Json:
         return super()._context() | {"me": self.me}
 
-    def _is_in_shared_part(self) -> bool:
-        return self._part.shared
+    def _user_context(self) -> Json:
+        return self._part._user_context()
 
     def _is_in_on_url(self, parameter: str) -> bool:
         return self._part._is_in_on_url(parameter)

@@ -12,7 +12,8 @@ from django.utils.functional import Promise
 from .._annotations import signature
 from ..state import Refused as Refused
 from ..state import event as event
-from .base import LiveBase, find_in, unreserved
+from ._context import user_context
+from .base import Json, LiveBase, find_in, unreserved
 from .uploads import Upload
 
 #: Elements that have no children, or whose children LiveView can't patch or send.
@@ -56,6 +57,8 @@ class Live(LiveBase):
     _setting_names = ("template", "topics", "track", "shared", "page_title")
     _root_element: ClassVar[str] = "div"
     _upload_limits: ClassVar[Mapping[str, Upload]] = {}
+    #: The part's components share it, or each would query the account again.
+    _user_and_perms: Json | None = None
 
     def __init_subclass__(
         cls,
@@ -103,8 +106,10 @@ class Live(LiveBase):
         """Return the topic of `track`. A class that sets `track` can override it, also for None."""
         return None if self.track is None else self._format(self.track)
 
-    def _is_in_shared_part(self) -> bool:
-        return self.shared
+    def _user_context(self) -> Json:
+        if self._user_and_perms is None:
+            self._user_and_perms = {} if self.shared else user_context(self.user)
+        return self._user_and_perms
 
     def _is_in_on_url(self, parameter: str) -> bool:
         return parameter in signature(self.on_url).parameters
