@@ -67,7 +67,6 @@ async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promi
     const skipRender = () => void (maySkip = call.may_skip_render === true);
     const refusal = await runEvent(part, call, { context, sent, skipRender, children, stored }, answer);
     if (refusal) return refusal;
-    if (answer.redirect !== undefined) return answer;
   }
   const query = call.type === 'live_url' ? (call.query ?? '') : answer.url;
   if (query !== undefined) {
@@ -77,6 +76,12 @@ async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promi
   checkState(`the part '${name}'`, part, state);
   const next = completeState(part, state);
   const isNew = (state: Values) => call.type !== 'live_render' && toJson(state) !== toJson(call.state ?? {});
+  // The page stays after a redirect to a download, so that answer has the state too.
+  const withState = (isShown?: (path: string) => boolean) => {
+    const complete = joinState(next, stored, isShown);
+    return isNew(complete) ? Object.assign(answer, { state: complete }) : answer;
+  };
+  if (answer.redirect !== undefined) return withState();
   if (maySkip && !isNew(joinState(next, stored)) && answer.url === undefined) return { ...answer, render: false };
 
   const formOf = (reader: string) => {
@@ -89,16 +94,14 @@ async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promi
   const tree = treeOf(call, view, stored, sent, answer, formOf);
   const rendered = await tree.render(part, view);
   if (typeof rendered !== 'string') return refusalOf(rendered);
-  const complete = joinState(next, stored, (it) => answer.redirect !== undefined || tree.children.has(it));
-  if (isNew(complete)) answer.state = complete;
-  if (answer.redirect !== undefined) return answer;
+  if (answer.redirect !== undefined) return withState();
   answer.html = wellFormed(rendered);
   const title = typeof part.title === 'function' ? await part.title(view) : part.title;
   if (title !== undefined) answer.title = wellFormed(title);
   // Always, because a deployment can change the list.
   answer.topics = await topicsOf(name, part, { ...view, state: copy(next) });
   if (track !== undefined) answer.track = track;
-  return answer;
+  return withState((it) => tree.children.has(it));
 }
 
 /** Each function gets its own args, so an event can't leave a user in them for `render`. */

@@ -110,7 +110,9 @@ export function actionsOf(call: LiveCall, sent: Sent, answer: LiveAnswer, elemen
 function changesOf(query: LiveFields): Record<string, string[]> {
   const params = toParams(query);
   const names = typeof query === 'string' || query instanceof URLSearchParams ? params.keys() : Object.keys(query);
-  return Object.fromEntries([...names].map((name) => [wellFormed(name), params.getAll(name)]));
+  const changes = new Map([...names].map((name) => [wellFormed(name), [] as string[]]));
+  for (const [name, value] of params) changes.get(name)!.push(value);
+  return Object.fromEntries(changes);
 }
 
 function textFor(use: string, text: unknown): string {

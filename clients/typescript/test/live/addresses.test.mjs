@@ -45,6 +45,15 @@ test('merge changes only the given names', async () => {
   }
 });
 
+test('merge takes linear time for a long query', async () => {
+  const query = Array.from({ length: 30_000 }, (_, at) => `n${at}=`).join('&');
+  const page = await open(query);
+  const start = process.cpuUsage();
+  const { url } = await run(page, ({ patch }) => patch({ q: 'x' }, merge));
+  assert.ok(process.cpuUsage(start).user < 2_000_000, 'it needs less than 2 s of CPU time');
+  assert.equal(url, `?${query}&q=x`);
+});
+
 test('navigate stays on the site, and renders', async () => {
   const page = await open('');
   const answer = await run(page, ({ navigate }) => [navigate('?a'), navigate('/tickets/7', { replace: true })]);

@@ -1,7 +1,6 @@
 // Tests components without nodes. clients/python/tests/test_live_components.py has the same cases.
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { performance } from 'node:perf_hooks';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers';
 import { component, html, js, live, liveHandler, refuse } from 'waxwing-client';
@@ -30,6 +29,11 @@ const editor = component('Editor', {
     quiet: ({ state, payload, skipRender }) => skipRender(Object.assign(state, payload)),
     attach: async ({ files, flash }) => flash(String(Buffer.from(await files.note[0].bytes()))),
     sort: ({ patch }) => patch({ sort: 'title' }, { merge: true }),
+    export({ state, callParent, redirect }) {
+      state.owner = 'Bob';
+      callParent('note', { text: 'Bob has 1' });
+      redirect('/export.csv');
+    },
     call: ({ payload, callParent }) => callParent(payload.name),
   },
   methods: {
@@ -117,6 +121,13 @@ test('args come from the present render', async () => {
   assert.deepEqual(await page.send('Editor:1/report'), { redirect: '/moved' });
 });
 
+test('state outlasts a redirect to a download', async () => {
+  const page = await open();
+  const { redirect } = await page.send('Editor:1/export');
+  assert.deepEqual([redirect, page.state.note], ['/export.csv', 'ann: Bob has 1']);
+  assert.deepEqual(page.components, { 'Editor:1': { owner: 'Bob' } });
+});
+
 test('state of vanished children is dropped', async () => {
   const page = await open();
   for (const event of ['Editor:1/toggle', 'Editor:2/toggle']) await page.send(event);
@@ -162,12 +173,11 @@ test('any id gives a selector and an event', async () => {
   await page.send('Editor:%22%27%3C%C3%A9%20%28%2A%29/report');
 });
 
-test('event renders each of 200 rows once', async (context) => {
+test('event renders each of 200 rows once', async () => {
   const page = await open(Array.from({ length: 200 }, (_, at) => at));
-  const [before, start] = [renders, performance.now()];
-  for (let count = 0; count < 50; count += 1) await page.send('Editor:150/toggle');
-  context.diagnostic(`${((performance.now() - start) / 50).toFixed(1)} ms for an event`);
-  assert.equal(renders - before, 50 * 201);
+  const before = renders;
+  await page.send('Editor:150/toggle');
+  assert.equal(renders - before, 201);
 });
 
 test('template engine and other build can render children', async () => {
