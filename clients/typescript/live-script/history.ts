@@ -39,6 +39,8 @@ const RENDER_MS = 8000;
 const own = { push: history.pushState.bind(history), replace: history.replaceState.bind(history) };
 const here = () => location.pathname + location.search;
 const entry = () => history.state as Entry | null;
+/** An application can store any value, and only this kind has room for more. */
+const isPlain = (it: unknown) => it === null || it === undefined || Object.getPrototypeOf(it) === Object.prototype;
 const hasLibrary = (it: Entry | null) => Boolean((it?.turbo && window.Turbo) || (it?.htmx && window.htmx));
 
 export let page = entry()?.waxwing ?? here();
@@ -67,6 +69,10 @@ export function startHistory(): void {
   history.pushState = watched(own.push);
   history.replaceState = watched(own.replace);
   addEventListener('popstate', onPop);
+  // No library marks the entry that a link to an anchor leaves.
+  addEventListener('click', ({ target }) => {
+    if (target instanceof Element && target.closest('a[href^="#"]') && isOfPage(entry())) mark({ type: 'patch' });
+  }, true);
   for (const name of RENDERED) addEventListener(name, () => setTimeout(arrive));
   // If this script has loaded late, htmx 2 is the first to see `popstate`.
   const staysInPage = () => (here() === address ? isSamePage : isOfPage(entry()));
@@ -78,7 +84,7 @@ export function startHistory(): void {
 export function setAddress(href: string, kind: 'push' | 'replace'): void {
   if (href === location.href) return;
   mark({ type: 'patch' });
-  own[kind]({ ...entry(), scroll: scrollY }, '', href);
+  own[kind]({ ...(isPlain(entry()) && entry()), type: 'patch', waxwing: page, scroll: scrollY }, '', href);
   noteAddress();
   noteSeen();
   announce(false);
@@ -86,7 +92,7 @@ export function setAddress(href: string, kind: 'push' | 'replace'): void {
 }
 
 function mark(more: Entry): void {
-  if (typeof history.state !== 'object') return;
+  if (!isPlain(entry())) return;
   const htmx = window.htmx && more.type && { htmx: true };
   own.replace({ ...entry(), ...htmx, ...more, waxwing: page }, '');
 }
@@ -109,8 +115,9 @@ function watched(change: History['pushState']): History['pushState'] {
     const isMove = pathname + search !== here();
     const isNew = isMove && (pathname !== location.pathname || state?.turbo || state?.htmx);
     const waxwing = isNew ? pathname + search : here() === address ? page : entry()?.waxwing;
-    const isPlain = !state || Object.getPrototypeOf(state) === Object.prototype;
-    change(isPlain ? { ...state, waxwing } : state, unused, url);
+    // htmx 4 in its betas marks the first entry only if that has no state.
+    if (isNew && state?.htmx) mark({ htmx: true });
+    change(isPlain(state) ? { ...state, waxwing } : state, unused, url);
     if (isMove) move(waxwing ?? here());
   };
 }

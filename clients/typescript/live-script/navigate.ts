@@ -1,6 +1,6 @@
 // Leaves the page for another one. The page may stay all the same, as after a download, so its parts
 // continue until the browser or a library removes them.
-import { automatic, NAVIGATE_EVENT, afterDiff, on, rootOf } from './page.js';
+import { afterDiff, automatic, NAVIGATE_EVENT, on, rootOf, showError } from './page.js';
 import { report } from './report.js';
 
 /** How long the next page may load before a timer's event can leave again, and restart that load. */
@@ -8,8 +8,18 @@ const LOAD_MS = 30_000;
 const TRIGGER = 'phx-trigger-action';
 /** htmx has no more use for the element of a request. */
 const FINISHED = ['htmx:afterRequest', 'htmx:finally:request'];
+/** A request of htmx 2 or htmx 4 has got no response. */
+const FAILED = ['htmx:sendError', 'htmx:error'];
+
+const ownLinks = new WeakSet<Element>();
 
 export function startNavigate(): void {
+  // htmx shows nothing if it can't load a link.
+  const onFailed = ({ target }: Event) => {
+    if (!(target instanceof HTMLAnchorElement)) return;
+    if (ownLinks.has(target) || rootOf(target)) showError({ reason: 'handler_down' });
+  };
+  for (const name of FAILED) addEventListener(name, onFailed);
   const leftAt = new WeakMap<Element, number>();
   on('answer', (root, payload, answer) => {
     const { diff, redirect } = answer;
@@ -49,6 +59,7 @@ function isOfSite(to: string): boolean {
 export function navigate(to: string, replace: boolean, source: Element | null): void {
   const { href } = new URL(to, location.href);
   const link = Object.assign(document.createElement('a'), { href, hidden: true });
+  ownLinks.add(link);
   if (replace) {
     link.setAttribute('data-turbo-action', 'replace');
     link.setAttribute('hx-push-url', window.htmx?.version.startsWith('2.') ? 'unset' : 'false');

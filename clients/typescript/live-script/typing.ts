@@ -47,6 +47,13 @@ export function startTyping(): void {
     const { selectionStart, selectionEnd, value } = typing?.field ?? {};
     if (typing && value && selectionStart === 0 && selectionEnd === value.length) typing.sent = undefined;
   }, true);
+  // Fields for numbers and e-mail addresses report no selection.
+  addEventListener('input', ({ target, inputType = '' }: Partial<InputEvent>) => {
+    const typing = typingOf(target);
+    if (!typing?.sent || !inputType) return;
+    const least = typing.sent.length + (inputType.startsWith('insert') ? 1 : 0);
+    if (typing.field.value.length < least) typing.sent = undefined;
+  }, true);
   // The browser ignores Enter while the form's button is disabled.
   addEventListener('keydown', ({ target, key, isComposing, defaultPrevented }) => {
     const typing = key === 'Enter' && !isComposing && !defaultPrevented && typingOf(target);

@@ -4,6 +4,7 @@
 //
 // - An action has the values that the page had when the user acted.
 // - Actions leave in their order. Each ends once: with an answer, or with an error.
+import { hiddenIn, isId } from './fields.js';
 import { storeError } from './notices.js';
 import { automatic, isJoined, onPhx, rootOf, SHOWN_QUERY, type Payload } from './page.js';
 import type { Failure } from './report.js';
@@ -14,8 +15,6 @@ const WAIT_MS = 8000;
 /** A user who acts this soon after a link means the page of that link. */
 const BRIEF_MS = 1000;
 const ACTIONS_MAX = 200;
-/** The name of a value that names a record, such as `id`, `card_id` or `rows[0][pk]`. */
-const RECORD_NAME = /(^|[\W_])(id|pk|uuid)\W?$/i;
 
 const NOT_CONNECTED = { reason: 'not_connected' };
 const PAGE_CHANGED = { reason: 'page_changed', message: 'The page has changed. Check it, and try again.' };
@@ -41,6 +40,8 @@ export class Action {
   /** What the user has seen: the part's query, and the ids of the source and around it. */
   query: string | null;
   readonly ids: string[] = [];
+  /** Only a form's hidden id is sure to do so. `phx-value-id` can be a choice for the open record. */
+  readonly namesRecord: boolean;
   hasMissedJoin = false;
   timer: number | undefined;
   private readonly callbacks: [string, (response: object) => void][] = [];
@@ -51,6 +52,8 @@ export class Action {
     readonly root: HTMLElement,
   ) {
     this.source = sources.get(payload);
+    const form = this.source instanceof HTMLFormElement && this.source;
+    this.namesRecord = form && hiddenIn(form).some((it) => isId(it) && it.value !== '');
     this.query = root.getAttribute(SHOWN_QUERY);
     for (let it = this.source ?? null; it && rootOf(it); it = it.parentElement) {
       const id = it.getAttribute('id');
@@ -85,10 +88,7 @@ export class Action {
   get isOutdated(): boolean {
     if (this.isAddress) return false;
     if (this.ids.some((id) => !document.getElementById(id))) return true;
-    const { type, value, meta } = this.payload;
-    const fields = type === 'form' ? [...new URLSearchParams(value as string)] : Object.entries(value ?? {});
-    const namesRecord = [...fields, ...Object.entries(meta ?? {})].some(([name, it]) => it && RECORD_NAME.test(name));
-    return !namesRecord && this.query !== this.root.getAttribute(SHOWN_QUERY);
+    return !this.namesRecord && this.query !== this.root.getAttribute(SHOWN_QUERY);
   }
 
   /** Whether this is a later change of the same field. It then has all values. */

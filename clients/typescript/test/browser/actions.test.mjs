@@ -88,7 +88,7 @@ describe('actions of a part that is not joined', { skip }, () => {
 
   test('click behind a link reaches no other record', async (context) => {
     const page = await openPaused(context);
-    await click(page, '#second', '#click', '#named');
+    await click(page, '#second', '#click', '#assign', '#named');
     await page.connect();
     await page.shows('#log', 'named 1');
     await page.shows(ERROR, 'The page has changed. Check it, and try again.');
@@ -158,13 +158,15 @@ describe('actions of a joined part', { skip }, () => {
     ['letters after Enter begin the next text', 'tea\nbuy milk', 'tea', 'buy milk'],
     ['each Enter submits its own text', 'tea\nmilk\neggs\nja', 'tea,milk,eggs', 'ja'],
     ['second Enter alone submits nothing', 'tea\n\nja', 'tea', 'ja'],
+    ['deleted text is not removed twice', 'ok\n\b\bok then', 'ok', 'ok then'],
+    ['correction of later letters is kept', 'tea\nmik\blk', 'tea', 'milk'],
     ['kept form has all letters', 'bad\nly', 'bad', 'badly'],
   ]) {
     test(name, async (context) => {
       const page = await site.open(context);
       const release = await page.hold();
       await page.tab.focus('#title');
-      await page.tab.keyboard.type(keys);
+      for (const key of keys) await page.tab.keyboard.press(key === '\b' ? 'Backspace' : key);
       await release();
       await page.shows('#log', log);
       await page.shows('#preview', rest);

@@ -68,7 +68,8 @@ const editor = live('editor', {
     state.id = query.get('id') ?? '1';
   },
   events: {
-    act: note(({ payload, state }) => `${payload.what ?? payload.key} ${payload.id ?? state.id}`),
+    act: note(({ payload, state }) => `${payload.what ?? payload.key} ${state.id}`),
+    named: note(({ form }) => `named ${form.get('id')}`),
     check: note(({ form }) => `check ${form.get('text')}`),
     save: note(({ form }) => `save ${form.get('text')}`),
     async add({ user, state, form, keepForm }) {
@@ -86,7 +87,8 @@ const editor = live('editor', {
   render: ({ state, form }) => html`<output id="log">${state.log.join()}</output> <h1>${state.id}</h1>
     ${link('second', '?id=2')} ${link('same', '?tab=notes')} <input id="keys" phx-keydown="act" phx-key="x">
     <button id="click" phx-click="act" phx-value-what="click" phx-disable-with="wait">click</button>
-    <button id="named" phx-click="act" phx-value-what="named" phx-value-id="${state.id}">named</button>
+    <button id="assign" phx-click="act" phx-value-what="assign" phx-value-id="5">assign</button>
+    <form phx-submit="named"><input type="hidden" name="id" value="${state.id}"><button id="named">named</button></form>
     <button id="command" phx-click='[["push",{"event":"act","value":{"what":"command"}}]]'>command</button>
     <button id="hook" phx-hook="Act">hook</button> <button id="download" phx-click="download">download</button>
     <form id="reply" phx-change="check" phx-submit="save"><input id="text" name="text"><button id="save">save</button></form>

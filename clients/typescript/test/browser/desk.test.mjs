@@ -157,7 +157,32 @@ describe('kept list', { skip: skip || noLibraries }, () => {
       await go(page, -1);
       await agrees(page, '/tickets/7?status=closed');
     });
+
+    test(`${layout}: link without a backend shows an error`, async (context) => {
+      const page = await open(context, layout);
+      await page.tab.route('**/tickets/8', (route) => route.abort());
+      await page.tab.click('.to-8');
+      await page.tab.waitForSelector('.waxwing-notice[data-kind=error]');
+      await agrees(page, '/tickets/7');
+    });
+
+    test(`${layout}: entry before an anchor is restored`, async (context) => {
+      const page = await open(context, layout);
+      await follow(page, '#jump', '/tickets/7#note');
+      await follow(page, '.to-8', '/tickets/8');
+      await go(page, -2);
+      await agrees(page, '/tickets/7');
+    });
   }
+
+  // The betas of htmx 4 restore only entries with their mark, and add it to no entry with a state.
+  test('entry that htmx leaves gets its mark', async (context) => {
+    const page = await open(context, 'none');
+    await page.tab.evaluate(() => history.pushState({ htmx: true }, '', '/tickets/8'));
+    await go(page, -1);
+    await page.isAt('/tickets/7');
+    assert.equal(await page.tab.evaluate(() => history.state.htmx), true);
+  });
 });
 
 describe('address without a library', { skip }, () => {
