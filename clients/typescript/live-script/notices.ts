@@ -1,5 +1,6 @@
 // Short messages for the user: a failed event, a lost connection, and the application's flashes.
 import { pageStorage } from '../src/browser/storage.js';
+import { leavingMs } from './leaving.js';
 import { ERROR_EVENT, FLASH_EVENT as FLASH, NAVIGATE_EVENT, on, onPhx, rootOf, text } from './page.js';
 import { report, type Failure } from './report.js';
 
@@ -97,7 +98,10 @@ export function setGone(part: { id: string }, isGone: boolean): void {
 
 export function setAway(part: { id: string }, isAway: boolean): void {
   if (isAway === away.has(part) || gone.has(part)) return;
-  if (isAway) return void away.set(part, setTimeout(showOffline, PATIENCE_MS));
+  // A part of a page that is about to go can have lost its record, and not its connection.
+  const check = () => (leavingMs() > 0 && window.liveSocket?.isConnected() ? wait() : showOffline());
+  const wait = () => void away.set(part, setTimeout(check, PATIENCE_MS));
+  if (isAway) return wait();
   clearTimeout(away.get(part));
   away.delete(part);
   if (away.size === 0) remove(offline);

@@ -4,6 +4,7 @@
 // Invariant: LiveView sees no timeout and no refusal. It would reload the page, leave a button
 // disabled, or give up a part that is not the main one.
 import { expand, type Delta } from './delta.js';
+import { leavingMs } from './leaving.js';
 import { setAway } from './notices.js';
 import { afterDiff, automatic, emit, ERROR_EVENT, FLASH_EVENT, quiet, urgent } from './page.js';
 import type { Effect, Payload } from './page.js';
@@ -76,6 +77,7 @@ export class Part implements TokenHolder {
   readonly id: string;
   readonly channel: PartChannel;
   isStateRefused = false;
+  isNotFound = false;
   private html: Uint8Array = new Uint8Array();
   private seal: string | undefined;
   /** Whether the last change of a form has not reached the state. */
@@ -243,7 +245,10 @@ export class Part implements TokenHolder {
       // LiveView would throw, because the part's element has just left the page.
       if (!this.root || !document.getElementById(this.id)) return IGNORED;
       if (status === 'ok') return this.onJoined(reply);
-      return response.redirect ? reply : this.onRefused(response);
+      if (!response.redirect) return this.onRefused(response);
+      if (leavingMs() === 0) return reply;
+      this.joinAgain();
+      return IGNORED;
     }
     const action = [...this.sent].find(([push]) => push.ref === ref)?.[1];
     if (action && status !== 'ok') return { status: 'ok', response: this.failure(action, response) };
@@ -284,7 +289,7 @@ export class Part implements TokenHolder {
     });
     setAway(this, false);
     this.reported.clear();
-    this.isStateRefused = false;
+    this.isStateRefused = this.isNotFound = false;
     // The channel has the state `joined` when this has returned.
     queueMicrotask(() => {
       if (this.sentToken === this.token) this.onAccepted();
@@ -304,6 +309,7 @@ export class Part implements TokenHolder {
   /** A new token may help. Otherwise the page's address shows whether the part is gone. */
   private onRefused(failure: Failure): Reply {
     this.reportJoin(failure);
+    this.isNotFound = failure.reason === 'not_found';
     this.isStateRefused = this.seal !== undefined && !NOT_FOR_STATE.includes(failure.reason ?? '');
     this.renewal.soon();
     this.joinAgain();

@@ -6,7 +6,9 @@
 import { claimsOf } from '../src/browser/claims.js';
 import { pageStorage } from '../src/browser/storage.js';
 import { hasEdits } from './drafts.js';
+import { leavingMs } from './leaving.js';
 import { setGone } from './notices.js';
+import { showError } from './page.js';
 import { report } from './report.js';
 import { SOURCE, sourceOf, type Source } from './sources.js';
 
@@ -18,6 +20,8 @@ export interface TokenHolder {
   readonly isLive: boolean;
   /** Whether the backend has refused to render the part with its present state. */
   readonly isStateRefused: boolean;
+  /** Whether the backend has refused the last join with `not_found`. */
+  readonly isNotFound: boolean;
   setToken(token: string): void;
 }
 
@@ -34,7 +38,12 @@ const RELOADED = 'waxwing:reloaded';
 const TRY_LATER = [408, 425, 429];
 /** Attributes of a part's element that expire, as its token does. */
 const RENEWED = ['data-waxwing-uploads', 'data-waxwing-csrf'];
+const DELETED = { reason: 'part_deleted', message: 'This no longer exists.' };
 
+const notFound = new WeakSet<Document>();
+/** The parts whose user has seen that notice. */
+const announced = new WeakSet<TokenHolder>();
+const allParts = () => [...renewals.values()].flatMap(({ parts }) => [...parts]);
 const renewals = new Map<string, Renewal>();
 let stayUntil: number | undefined;
 
@@ -53,9 +62,20 @@ export function renewalOf(root: Element): Renewal {
   return renewals.get(key)!;
 }
 
+/** Whether some parts have lost their record, and others work. A reload would end these too. */
+function outlivesRecord(): boolean {
+  const all = allParts();
+  const lost = all.filter((it) => it.isNotFound);
+  if (lost.length === 0 || !all.some((it) => it.isLive) || leavingMs() > 0) return false;
+  for (const part of lost) setGone(part, true);
+  if (lost.some((it) => !announced.has(it))) showError(DELETED);
+  for (const part of lost) announced.add(part);
+  return true;
+}
+
 /** Times are those of `performance.now()`, so the device's clock does not matter. */
 export class Renewal {
-  private readonly parts = new Set<TokenHolder>();
+  readonly parts = new Set<TokenHolder>();
   private timer: number | undefined;
   private dueAt = Infinity;
   /** `dueAt` by `Date.now()`, which also runs while the device sleeps. */
@@ -124,7 +144,7 @@ export class Renewal {
     this.isFailing = !page;
     this.lastAt = performance.now();
     this.requests += 1;
-    if (!page) return this.soon();
+    if (!page || (notFound.has(page) && outlivesRecord())) return this.soon();
     const gone: TokenHolder[] = [];
     for (const part of this.parts) {
       const fresh = page.getElementById(part.id);
@@ -150,13 +170,21 @@ export class Renewal {
     }
     // The reload waits for a later renewal while the user can still save an edit.
     const isInUse = (it: TokenHolder) => !gone.includes(it) && it.root && hasEdits(it.root);
-    const all = [...renewals.values()].flatMap(({ parts }) => [...parts]);
-    if (gone[0] && !all.some(isInUse)) this.reload(gone[0]);
+    if (gone[0] && !allParts().some(isInUse)) this.reload(gone[0]);
+  }
+
+  /** A part can outlive the record of the address that has rendered it, as a list beside a pane does. */
+  private async load(): Promise<Document> {
+    const { address, headers } = this.source;
+    const page = await this.loadFrom(address);
+    if (!notFound.has(page) || headers || address === location.href) return page;
+    const present = await this.loadFrom(location.href);
+    return [...this.parts].some(({ id }) => present.getElementById(id)) ? present : page;
   }
 
   /** A redirect, as to a login, gives an empty page. */
-  private async load(): Promise<Document> {
-    const response = await fetch(this.source.address, {
+  private async loadFrom(address: string): Promise<Document> {
+    const response = await fetch(address, {
       headers: { accept: 'text/html', ...this.source.headers },
       redirect: 'manual',
       cache: 'no-store',
@@ -164,10 +192,13 @@ export class Renewal {
     });
     const { status } = response;
     if (status >= 500 || TRY_LATER.includes(status)) throw new Error(`the status is ${status}`);
-    return new DOMParser().parseFromString(await response.text(), 'text/html');
+    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+    if (status === 404) notFound.add(page);
+    return page;
   }
 
   private reload(part: TokenHolder): void {
+    if (leavingMs() > 0) return this.soon();
     if (stayUntil && performance.now() < stayUntil) return this.renewAt(stayUntil);
     pageStorage()?.setItem(RELOADED, 'true');
     console.info(`waxwing: the page reloads, because its user no longer gets ${part.id}`);

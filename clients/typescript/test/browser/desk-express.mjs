@@ -1,6 +1,6 @@
 // The backend of desk.test.mjs and actions.test.mjs: a list beside a pane, and a part for each action.
 import express from 'express';
-import { html, live, liveHandler, liveScript, refuse } from 'waxwing-client';
+import { html, http, live, liveHandler, liveScript, refuse } from 'waxwing-client';
 import { cookiesOf, LIBRARIES, MODULES } from './libraries.mjs';
 
 /** The answers for these users wait. */
@@ -28,7 +28,8 @@ const list = live('list', {
     abroad: ({ push }) => push('waxwing:navigate', { to: '//127.0.0.1:1/' }),
   },
   // The rows have no ids, so a filter changes the addresses of their links.
-  render: ({ state }) => html`<output id="list-query">${state.query}</output>
+  render: ({ args, state }) => html`<b id="team">${args.team}</b> <a id="foreign" href="/tickets/foreign">team</a>
+    <output id="list-query">${state.query}</output>
     <form id="search" phx-change="search"><input id="q" name="q" value="${state.q}"></form>
     <input id="note"> ${link('closed', '?status=closed')} ${link('third', '?page=3')}
     ${link('secret', '?status=secret')} ${link('gone', '?tab=gone')} ${link('elsewhere', '/tickets/5')}
@@ -38,7 +39,14 @@ const list = live('list', {
     ${[7, 8, state.q && 6].map((id) => id && html`<a class="to-${id}" href="/tickets/${id}${state.query && '?'}${state.query}">${id}</a> `)}`,
 });
 
+/** The tickets that their users have deleted. */
+const deleted = new Set();
+function remove(user, id) {
+  deleted.add(`${user} ${id}`);
+  return http().publish(`ticket:${id}`, {});
+}
 const ticket = live('ticket', {
+  topics: ({ id }) => [`ticket:${id}`],
   state: { query: '', likes: 0 },
   url({ state, query }) {
     if (query.get('tab') === 'gone') return refuse('not_found');
@@ -47,12 +55,18 @@ const ticket = live('ticket', {
   },
   events: {
     like: ({ state }) => void (state.likes += 1),
+    async remove({ user, args, redirect }) {
+      await remove(user, args.id);
+      redirect('/tickets/slow');
+    },
     async close({ user, flash }) {
       await pass(user);
       flash('Closed');
     },
   },
-  render: ({ args, state }) => html`<h1>${args.id}</h1><output id="pane-query">${state.query}</output>
+  render: ({ user, args, state }) => deleted.has(`${user} ${args.id}`) ? refuse('not_found') : html`<h1>${args.id}</h1>
+    <output id="pane-query">${state.query}</output> <a id="slow" href="/tickets/slow">slow</a>
+    <button id="remove" phx-click="remove">remove</button>
     <button id="like" phx-click="like">${state.likes}</button> <button id="close" phx-click="close">close</button>`,
 });
 
@@ -121,6 +135,7 @@ app.post('/waxwing', liveHandler(list, ticket, editor));
 app.use('/modules', express.static(MODULES));
 app.get('/other', (_, response) => response.send('<h1>Other page</h1>'));
 app.all('/export', (_, response) => response.attachment('tickets.csv').send('id,title'));
+app.post('/remove', async (request, response) => response.json(await remove(cookiesOf(request).user, '7')));
 app.post('/hold', (request, response) => response.json(gates.set(cookiesOf(request).user, Promise.withResolvers()).size));
 app.post('/release', (request, response) => response.json(gates.get(cookiesOf(request).user).resolve()));
 app.get('/', async (request, response) => {
@@ -131,7 +146,10 @@ app.get('/', async (request, response) => {
 app.get('/tickets/:id', async (request, response) => {
   const { user, layout = 'none' } = cookiesOf(request);
   const { query, params } = request;
-  const parts = await Promise.all([list(user, {}, { query }), ticket(user, { id: params.id }, { query })]);
+  if (params.id === 'slow') await pass(user);
+  if (deleted.has(`${user} ${params.id}`)) return response.sendStatus(404);
+  const team = params.id === 'foreign' ? 2 : 1;
+  const parts = await Promise.all([list(user, { team }, { query }), ticket(user, { id: params.id }, { query })]);
   response.send(`${html`<!doctype html><html><head><title>desk</title><meta name="turbo-cache-control" content="no-preview">
     ${liveScript()}${LIBRARIES[layout.replace('-frame', '')]}</head><body>${LAYOUTS[layout](...parts)}</body></html>`}`);
 });

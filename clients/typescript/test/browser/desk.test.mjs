@@ -108,6 +108,50 @@ describe('kept list', { skip: skip || noLibraries }, () => {
     });
   }
 
+  for (const [layout, way] of [['none', 'redirect'], ['none', 'link'], ['turbo', 'link'], ['htmx-4', 'link']]) {
+    test(`${layout}: deleted record interrupts no slow ${way}`, async (context) => {
+      // Playwright can't look into a page that is being left, so the page itself releases the next one.
+      const page = await open(context, layout);
+      await page.hold();
+      await page.tab.evaluate((way) => {
+        const { error } = console;
+        console.error = (text) => {
+          error(text);
+          // A notice would appear 2 s after the first refusal.
+          setTimeout(() => {
+            globalThis.sessionStorage.notices ??= document.querySelectorAll('.waxwing-notice').length;
+            void fetch('/release', { method: 'POST' });
+          }, 3000);
+        };
+        document.querySelector(way === 'link' ? '#slow' : '#remove').click();
+        if (way === 'link') void fetch('/remove', { method: 'POST' });
+      }, way);
+      await agrees(page, '/tickets/slow');
+      assert.equal(await page.tab.evaluate('sessionStorage.notices'), '0');
+    });
+  }
+
+  test('list outlives the record of its first address', async (context) => {
+    const page = await open(context, 'turbo', { prepare: (tab) => tab.clock.install() });
+    await page.tab.request.post('/remove');
+    await page.shows('#waxwing-notices', 'This no longer exists.');
+    await follow(page, '.to-8', '/tickets/8');
+    await page.tab.clock.fastForward(40_000);
+    await page.until('the list has a new token', () => page.sent.some((it) => /^lv:list/.test(it[2]) && it[3] === 'access_token'));
+    assert.equal(page.loads, 1);
+  });
+
+  test("permanent element takes another team's list", async (context) => {
+    const page = await open(context, 'turbo');
+    await follow(page, '#foreign', '/tickets/foreign');
+    await page.shows('#team', '2');
+    await go(page, -1);
+    await page.shows('#team', '1');
+    await page.tab.fill('#note', 'typed');
+    await follow(page, '.to-8', '/tickets/8');
+    assert.equal(await page.tab.inputValue('#note'), 'typed');
+  });
+
   test('late merge applies to the present address', async (context) => {
     const page = await open(context, 'turbo');
     await follow(page, '#closed', '/tickets/7?status=closed');
