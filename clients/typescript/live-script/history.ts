@@ -24,7 +24,7 @@ interface HtmxDetail {
 
 declare global {
   interface Window {
-    Turbo?: { session?: { history?: { location: URL } } };
+    Turbo?: { session?: { history?: { location: URL; started: boolean; onPopState: () => void } } };
     htmx?: { version: string; process(element: Element, force?: boolean): void };
   }
 }
@@ -69,6 +69,12 @@ export function startHistory(): void {
   history.pushState = watched(own.push);
   history.replaceState = watched(own.replace);
   addEventListener('popstate', onPop);
+  const turbo = window.Turbo?.session?.history;
+  if (turbo?.started) {
+    // This script has loaded late, and its listener must come first.
+    removeEventListener('popstate', turbo.onPopState);
+    addEventListener('popstate', turbo.onPopState);
+  }
   // No library marks the entry that a link to an anchor leaves.
   addEventListener('click', ({ target }) => {
     if (target instanceof Element && target.closest('a[href^="#"]') && isOfPage(entry())) mark({ type: 'patch' });

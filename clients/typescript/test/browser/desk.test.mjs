@@ -84,9 +84,12 @@ describe('kept list', { skip: skip || noLibraries }, () => {
       isDown = false;
       await (await isWanted).fallback();
       await agrees(page, '/tickets/8?q=early');
+      await page.tab.click('#like');
       await follow(page, '#closed', '/tickets/8?status=closed');
       await go(page, -1);
       await agrees(page, '/tickets/8?q=early');
+      await page.tab.click('#like');
+      await page.shows('#like', '2');
       await go(page, -1);
       await agrees(page, '/tickets/7?page=3');
       assertStayed(page);
