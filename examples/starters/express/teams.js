@@ -52,7 +52,8 @@ teams.post('/', requireLogin, async (req, res) => {
     await sql`UPDATE users SET name = name WHERE id = ${req.user.id}`;
     [team] = await sql`
       SELECT id FROM teams JOIN members ON team = id
-      WHERE member = ${req.user.id} AND name = ${name}`;
+      WHERE name = ${name} AND id IN (SELECT team FROM members WHERE member = ${req.user.id})
+      GROUP BY id HAVING count(*) = 1`;
     if (team) return;
     [team] = await sql`
       INSERT INTO teams (name, invitation) VALUES (${name}, ${randomUUID()}) RETURNING id`;

@@ -47,6 +47,8 @@ class TeamTests(TestCase):
 
     def test_double_click_creates_one_team(self) -> None:
         self.assertRedirects(self.client.post("/", {"team": "Birds"}), self.url)
+        self.client.force_login(self.team.members.create(username="bob"))
+        self.assertNotEqual(self.client.post("/", {"team": "Birds"}).url, self.url)
 
     def test_mistakes_get_the_pages_of_this_site(self) -> None:
         with self.settings(DEBUG=True), self.assertLogs("django"):

@@ -68,7 +68,8 @@ def home(request: HttpRequest) -> HttpResponse:
         name = form.cleaned_data["team"]
         with transaction.atomic():  # The requests of a double click take turns, and share a team.
             User.objects.select_for_update().get(pk=request.user.pk)
-            return redirect(teams.filter(name=name).first() or teams.create(name=name))
+            own = (it for it in teams.filter(name=name) if it.members.count() == 1)
+            return redirect(next(own, None) or teams.create(name=name))
     return render(request, "teams/home.html", {"form": form, "teams": teams.order_by("name")})
 
 

@@ -72,6 +72,9 @@ test('double click creates one team', async () => {
   const { visit } = await member('dan');
   const [one, other] = await Promise.all([1, 2].map(() => visit('/', { team: 'Twice' })));
   assert.deepEqual([one.status, one.path], [200, other.path]);
+  const guest = await member('gil');
+  await guest.visit(linkOf(one), {});
+  assert.notEqual((await guest.visit('/', { team: 'Twice' })).path, one.path);
 });
 
 test('login needs the password and stays on this site', async () => {
