@@ -44,7 +44,7 @@ const traverse = step => ({
     await page.evaluate(step => history.go(step), step).catch(error => assert.match(error.message, /navigat/));
     // Two entries can have the same address.
     const hasMoved = it => it.document !== view.document || it.entry !== view.entry;
-    return { requests: true, loads: !sameDocument, shows: it => it.address === address && hasMoved(it) };
+    return { isLink: true, loads: !sameDocument, shows: it => it.address === address && hasMoved(it) };
   },
 });
 
@@ -81,7 +81,7 @@ const MOVES = {
       const { id } = walker.pick(walker.listed.filter(card => card !== walker.openCard));
       const query = new URLSearchParams([...walker.url.searchParams].filter(([, value]) => value));
       await click(walker, `#card-${id} a`);
-      return { requests: true, shows: isAt(`${walker.path}/cards/${id}${query.size ? `?${query}` : ""}`) };
+      return { isLink: true, shows: isAt(`${walker.path}/cards/${id}${query.size ? `?${query}` : ""}`) };
     },
   },
   back: traverse(-1),
@@ -105,25 +105,24 @@ export const ACTIONS = {
       const onLoad = () => hasLeft.resolve();
       walker.page.on("load", onLoad);
       await Promise.race([MOVES[names[1]].run(walker), hasLeft.promise]).finally(() => walker.page.off("load", onLoad));
-      return { requests: true, afterError: () => walker.page.press("#search input", "Enter") };
+      return { isLink: true, afterError: () => walker.page.press("#search input", "Enter") };
     },
   },
   reload: {
     weight: 1,
     async run({ page }) {
       await page.evaluate(() => location.reload()).catch(error => assert.match(error.message, /navigat/));
-      return { requests: true, loads: true };
+      return { loads: true };
     },
   },
   download: {
     weight: 1,
     async run(walker) {
       let cards;
-      // The browser itself shows a broken download.
       walker.page.once("download", async it => { cards = await it.failure() ?? (await json(await it.createReadStream())).cards; });
       const expected = JSON.stringify(walker.cards.toReversed().map(({ id, title, stage }) => ({ id, title, stage })));
       await click(walker, "#export");
-      return { requests: true, shows: () => JSON.stringify(cards) === expected, afterError: async () => void walker.page.removeAllListeners("download") };
+      return { isDownload: true, shows: () => JSON.stringify(cards) === expected, afterError: async () => void walker.page.removeAllListeners("download") };
     },
   },
   type: {
@@ -207,7 +206,7 @@ export const ACTIONS = {
     isPossible: hasPane,
     async run(walker) {
       await click(walker, "#close");
-      return { requests: true, shows: isAt(walker.path + walker.url.search) };
+      return { isLink: true, shows: isAt(walker.path + walker.url.search) };
     },
   },
   delete: {
@@ -215,7 +214,7 @@ export const ACTIONS = {
     isPossible: ({ openCard, cards }) => openCard && cards.length > 4,
     async run(walker) {
       await click(walker, "#delete");
-      return { requests: true, write: `delete ${walker.openCard.id}`, shows: isAt(walker.path + walker.url.search) };
+      return { isLink: true, write: `delete ${walker.openCard.id}`, shows: isAt(walker.path + walker.url.search) };
     },
   },
 };

@@ -5,6 +5,7 @@
  * @property {string} address the path and the query
  * @property {number} document differs after each page load
  * @property {string} [entry] identifies the entry of the history
+ * @property {boolean} hasTurbo
  * @property {boolean} isErrorPage whether the browser shows its own error instead of a page
  * @property {boolean} isBusy whether the page loads, or shows that it waits for an answer
  * @property {number} errors how many notices of errors this document has shown
@@ -21,7 +22,11 @@
  */
 
 // Must run before the page's own scripts.
-export function countErrors() {
+export function prepare() {
+  // Painting would take most of a walk's time.
+  const sheet = new CSSStyleSheet();
+  sheet.replaceSync("* { transition: none !important; caret-color: transparent }");
+  document.adoptedStyleSheets = [sheet];
   window.errorsShown = 0;
   const isError = node => node.matches?.(".waxwing-notice[data-kind=error]");
   const seen = new WeakSet();
@@ -51,6 +56,7 @@ export async function nextView(known) {
       address: addressOf(location),
       document: performance.timeOrigin,
       entry: navigation.currentEntry?.key,
+      hasTurbo: "Turbo" in window,
       isErrorPage: location.protocol === "chrome-error:",
       isBusy: document.readyState !== "complete" || all(BUSY).length > 0 || Boolean(navigation.transition),
       errors: window.errorsShown ?? 0,
@@ -58,7 +64,7 @@ export async function nextView(known) {
       parts: all("[data-phx-session]").length,
       online: texts("#online li"),
       cards: all(".column").flatMap((column, stage) => [...column.querySelectorAll(".card")].map(card =>
-        `${stage} ${card.id.slice("card-".length)} ${card.querySelector("a").textContent} ${card.querySelector(".muted").textContent !== ""}`)),
+        `${stage} ${card.id.slice("card-".length)} ${card.querySelector("a")?.textContent} ${card.querySelector(".muted")?.textContent !== ""}`)),
       sort: texts("#sort").join(),
       pane: stage < 0 ? title : `${stage} ${title} ${all("#assignee").length > 0}`,
       viewers: texts("#viewers li"),
@@ -67,7 +73,13 @@ export async function nextView(known) {
       history: [-1, 1].map(entryAt).map(it => it?.url ? { address: addressOf(new URL(it.url)), sameDocument: it.sameDocument } : null),
     };
   };
-  for (const end = performance.now() + 500; ; await new Promise(resolve => setTimeout(resolve, 25))) {
+  const change = () => new Promise(resolve => {
+    const observer = new MutationObserver(() => resolve(observer.disconnect()));
+    observer.observe(document, { subtree: true, childList: true, attributes: true, characterData: true });
+    // The address and the fields change without a mutation.
+    setTimeout(() => resolve(observer.disconnect()), 200);
+  });
+  for (const end = performance.now() + 500; ; await change()) {
     const view = read();
     if (JSON.stringify(view) !== known || performance.now() > end) return view;
   }

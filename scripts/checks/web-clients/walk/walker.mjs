@@ -4,15 +4,19 @@
 // - Each field has all letters that were typed into it, and only a page load empties the fields.
 // - The action has written once, or has shown an error and has written at most once.
 // - Only a restart causes an error, and after a restart all parts are connected.
+//
+// While the backend restarts, the browser's error page is the error of a page load or a download. It
+// is also that of a link with Turbo, which leaves a failed request to the browser.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { createTeam, enter } from "../board.mjs";
 import { ACTIONS } from "./actions.mjs";
-import { countErrors, nextView } from "./view.mjs";
+import { prepare, nextView } from "./view.mjs";
 
 // Users are promised an outcome within 15 seconds. The rest is for a busy machine and for a restart.
 const PATIENCE_MS = 40_000;
+const LOADED = "the page has loaded again, and so has lost its typed text";
 const EMPTY = { "new-card": "", ask: "" };
 
 /** @typedef {import("./view.mjs").View} View */
@@ -24,7 +28,8 @@ const EMPTY = { "new-card": "", ask: "" };
  * @property {(view: View) => boolean} [shows] whether the page shows its result
  * @property {Record<string, string | undefined>} [fields] the fields that change if it succeeds
  * @property {boolean} [loads] whether it loads the page
- * @property {boolean} [requests] whether it requests a page, so that the browser can show its own error
+ * @property {boolean} [isLink] whether htmx or Turbo requests a page
+ * @property {boolean} [isDownload]
  * @property {() => Promise<void>} [afterError] what the user does when the servers are back
  */
 
@@ -100,9 +105,9 @@ export class Walker {
   }
 
   async begin(browser, origin) {
-    const context = await browser.newContext({ viewport: { width: 1100, height: 700 } });
+    const context = await browser.newContext({ viewport: { width: 1100, height: 700 }, deviceScaleFactor: 0.5 });
     context.setDefaultTimeout(PATIENCE_MS);
-    await context.addInitScript(countErrors);
+    await context.addInitScript(prepare);
     const page = await context.newPage();
     Object.assign(this, { page, origin });
     page.on("dialog", dialog => dialog.accept().catch(() => {}));
@@ -149,25 +154,28 @@ export class Walker {
    */
   async expect(outcome = {}) {
     this.onGesture();
-    const { address } = this.view;
-    const { write, requests, afterError } = outcome;
+    const { address, hasTurbo, document } = this.view;
+    const { write, loads, isLink, isDownload, afterError } = outcome;
+    const mayLeave = this.#restart?.hasBackend && (loads || isDownload || (isLink && hasTurbo));
     if (write) this.#expectWrite(write, 1, 1);
-    if (await this.#wait(outcome)) return true;
-    const { isErrorPage } = this.view;
-    this.note(`   shows ${isErrorPage ? "the browser's error page" : "an error"}`);
+    if (await this.#wait(outcome, { mayLeave })) return true;
+    this.note("   shows an error");
     assert.ok(this.#restart, "the page shows an error, although no server restarts");
-    assert.ok(!isErrorPage || (requests && this.#restart.hasBackend), "the browser's error page has replaced the page");
     this.errors += 1;
     if (write) this.#expectWrite(write, -1, 0);
     await this.#restart.ended;
-    if (isErrorPage) {
-      await this.page.goto(this.origin + address);
-      assert.ok(await this.#wait({ loads: true }), "the page fails to load");
-    }
     await this.#connect();
+    const hasLeft = this.view.document !== document;
+    assert.ok(mayLeave || !(this.view.isErrorPage || (hasLeft && !loads)), LOADED);
+    if (this.view.isErrorPage) {
+      this.note(`   leaves the browser's error page for ${address}`);
+      await this.page.goto(this.origin + address);
+      await this.#connect();
+    }
     // The answer can follow the error of an earlier gesture, such as a keystroke.
-    const changes = Object.entries(outcome.fields ?? {});
-    if (!isErrorPage && changes.every(([id, text]) => this.view.fields[id] === text)) Object.assign(this.fields, outcome.fields);
+    const isAnswered = Object.entries(outcome.fields ?? {}).every(([id, text]) => this.view.fields[id] === text);
+    this.fields = hasLeft ? { ...EMPTY } : { ...this.fields, ...isAnswered && outcome.fields };
+    this.#known = { document: this.view.document, errors: this.view.errors };
     await afterError?.();
     await this.settle();
     return false;
@@ -176,14 +184,16 @@ export class Walker {
   // Waits for the end of the restart. From then on, all parts must be alive, and no error is allowed.
   async settle() {
     await this.#restart?.ended;
-    if (this.#restart) await this.#connect();
-    assert.ok(await this.#wait({}, true), "the page shows an error without an action");
+    if (this.#restart) {
+      await this.#connect();
+      this.#known.errors = this.view.errors;
+    }
+    assert.ok(await this.#wait({}, { isSettled: true }), "the page shows an error without an action");
     this.#restart = undefined;
   }
 
   async #connect() {
     await this.#until(({ away, isBusy }) => (away.length > 0 && `these parts stay dead: ${away}`) || (isBusy && "the page stays busy"));
-    this.#known.errors = this.view.errors;
   }
 
   #expectWrite(write, least, most) {
@@ -195,23 +205,24 @@ export class Walker {
    * Returns `true` when the page is right, or `false` when it shows an error.
    * @param {Outcome} outcome
    */
-  async #wait({ shows, fields, loads }, isSettled = false) {
+  async #wait({ shows, fields, loads }, { isSettled = false, mayLeave = false } = {}) {
     const { document } = this.#known;
     const expected = loads ? { ...EMPTY } : { ...this.fields, ...fields };
     let hasFailed = false;
     await this.#until(async view => {
       const isNew = view.document !== document;
-      hasFailed = view.isErrorPage || view.errors > (isNew ? 0 : this.#known.errors);
+      hasFailed = view.isErrorPage || (isNew && !loads && mayLeave) || view.errors > (isNew ? 0 : this.#known.errors);
       if (hasFailed) return false;
-      assert.ok(loads || !isNew, "the page has loaded again, and so has lost its typed text");
+      assert.ok(loads || !isNew, LOADED);
       if (loads && !isNew) return "the page does not load";
       if (view.isBusy) return "the page stays busy";
       if (shows && !shows(view)) return "the action shows neither its result nor an error";
       return await this.#disagreement(view, expected) || (isSettled && this.#deadPart(view));
     });
-    if (this.view.document !== document) [this.#known, this.fields] = [{ document: this.view.document, errors: 0 }, { ...EMPTY }];
-    if (!hasFailed) this.fields = expected;
-    return !hasFailed;
+    if (hasFailed) return false;
+    if (loads) this.#known = { document: this.view.document, errors: 0 };
+    this.fields = expected;
+    return true;
   }
 
   // Reads the page until `problemOf` finds no problem.
