@@ -237,11 +237,11 @@ impl<E> Schedule<E> {
     }
 
     /// `view` has the new state and topics, and is `None` after a failure. The backend may have
-    /// changed its data then, so the part renders again.
-    pub(crate) fn event_done(&mut self, id: PartId, view: Option<View>) {
+    /// changed its data, so a part that has received no HTML renders again.
+    pub(crate) fn event_done(&mut self, id: PartId, view: Option<View>, has_html: bool) {
         let Some(part) = self.parts.get_mut(&id) else { return };
         let Place::Event { began } = part.place else { return };
-        (part.place, part.shows) = (Place::Outside, view.is_some().then_some(began));
+        (part.place, part.shows) = (Place::Outside, has_html.then_some(began));
         if let Some(view) = view {
             self.set_view(id, Arc::new(view));
         }

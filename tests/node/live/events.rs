@@ -95,8 +95,9 @@ async fn answer_sets_title_address_and_effects() {
     assert_eq!(patch["live_patch"]["kind"], "push");
     let patch = page.hook("answer", json!({ "url": "", "replace": true })).await.unwrap();
     assert_eq!(patch["live_patch"], json!({ "to": "/", "kind": "replace" }));
-    let left = page.hook("answer", json!({ "redirect": "/login", "html": null })).await.unwrap();
-    assert_eq!(left["redirect"], json!({ "to": "/login" }));
+    let download = json!({ "redirect": "/file", "html": null, "state": { "count": 9 } });
+    assert_eq!(page.hook("answer", download).await.unwrap()["redirect"], json!({ "to": "/file" }));
+    page.until("the page that stays shows its state", |page| count(page) == 9).await;
 
     // A link to another part makes the browser load the address.
     let link = json!({ "url": null, "redirect": "http://localhost/other" });

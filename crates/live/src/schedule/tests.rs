@@ -177,7 +177,7 @@ impl World {
                 Call::Event(id) => {
                     let page = self.pages.get_mut(&id)?;
                     (page.has_call, page.needs_after) = (false, self.moment);
-                    self.schedule.event_done(id, None);
+                    self.schedule.event_done(id, None, false);
                 }
             },
             Action::SkipRender(call) => {
@@ -220,7 +220,7 @@ impl World {
                 if changes_state {
                     page.view.state = (page.received % 2).to_string().into();
                 }
-                self.schedule.event_done(id, Some(page.view.clone()));
+                self.schedule.event_done(id, Some(page.view.clone()), true);
             }
         }
     }

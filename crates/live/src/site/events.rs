@@ -87,6 +87,7 @@ impl Site {
     pub(super) async fn finish_event(&mut self, answered: AnsweredEvent) {
         let AnsweredEvent { id, view, waiting, last_row, result } = answered;
         let skips_render = result.as_ref().is_ok_and(|answer| answer.skips_render);
+        let has_html = result.as_ref().is_ok_and(|answer| answer.html.is_some());
         match result.and_then(|answer| self.apply(id, &view, &waiting.auth, answer)) {
             Ok((_, response)) if skips_render => {
                 self.reply(id, waiting, &response);
@@ -94,14 +95,15 @@ impl Site {
             }
             Ok((view, response)) => {
                 self.reply(id, waiting, &response);
-                self.schedule.event_done(id, Some(view));
+                // A page stays after a redirect to a download, so it still needs its HTML.
+                self.schedule.event_done(id, Some(view), has_html);
                 if let Some(view) = self.schedule.view(id).cloned() {
                     self.repeat_rows(&[id], &view, last_row).await;
                 }
             }
             Err(error) => {
                 let _ = waiting.done.send(Err(error));
-                self.schedule.event_done(id, None);
+                self.schedule.event_done(id, None, false);
             }
         }
     }
