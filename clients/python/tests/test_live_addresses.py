@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from django.http import HttpResponse
+from django.http import Http404, HttpResponse
 from django.test import RequestFactory
 from test_live import EVENT, RENDER, post, reason
 
@@ -120,6 +120,28 @@ def test_navigate_renders_and_yields_to_redirect() -> None:
     assert (page.answer["effects"], page.answer["html"], page.replaced) == ([effect], "0 0", True)
     page.send("run", [["navigate", {"to": "/a"}], ["redirect", {"to": "/b"}]])
     assert page.navigations == ["/tickets/7"]
+
+
+class Deleted(Live):
+    is_gone: bool = False
+
+    def render(self) -> str:
+        if self.is_gone:
+            raise Http404
+        return "here"
+
+    @event
+    def delete(self, to: str = "") -> None:
+        self.is_gone = True
+        if to:
+            self.navigate(to)
+
+
+def test_navigate_leaves_a_part_that_is_gone() -> None:
+    page = LivePage(Deleted)
+    assert reason(page, "delete") == "not_found"
+    page.send("delete", to="/tickets")
+    assert (page.navigations, page.html, page.answer["render"]) == (["/tickets"], "here", False)
 
 
 @pytest.mark.parametrize("to", ["//a.invalid", "/\\a.invalid", "/\t/a.invalid", "http://a.invalid"])

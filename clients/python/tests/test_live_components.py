@@ -374,6 +374,7 @@ def test_event_renders_each_of_200_rows_once() -> None:
         ('{% js toggle "#a" then togle %}', "no command 'togle'; use toggle, show"),
         ("{% js _add %}", "no command '_add'"),
         ("{% js add_class %}", "add_class: missing.*names"),
+        ('{% js toggle "#{{ me }}" %}', "insert a variable as in"),
         ('{% js toggle "#{nope}" %}', "can't fill in {nope}"),
         ("{% js toggle misspelled %}", "argument ''; pass a name, or a selector"),
     ],

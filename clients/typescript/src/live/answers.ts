@@ -9,7 +9,7 @@ import { encode, type Json } from '../model.js';
 import { runtime } from '../runtime.js';
 import { changesOf, joinState, splitState, stateOf, Tree } from './component.js';
 import type { Child, Stored } from './component.js';
-import { actionsOf, isKept, keep, redirect, type Sent } from './events.js';
+import { actionsOf, isKept, keep, NAVIGATE, pushesOf, redirect, type Sent } from './events.js';
 import type { LiveAnswer, LiveCall, LiveContext, LiveDefinition } from './model.js';
 import { limitsOf, sortKeys, takeFiles, type Uploads } from './uploads.js';
 import { checkState, checkTopic, completeState, copy, isObject, isRefusal, misuse } from './values.js';
@@ -93,7 +93,11 @@ async function runAndRender(part: Definition, call: LiveCall, sent: Sent): Promi
   const { view, track } = viewOf(part, call, next);
   const tree = treeOf(call, view, stored, sent, answer, formOf);
   const rendered = await tree.render(part, view);
-  if (typeof rendered !== 'string') return refusalOf(rendered);
+  if (typeof rendered !== 'string') {
+    // The event has succeeded, and leaves a part that is gone, as after a deletion.
+    const { effects, response } = answer;
+    return pushesOf(answer, NAVIGATE).length > 0 ? { effects, response, render: false } : refusalOf(rendered);
+  }
   if (answer.redirect !== undefined) return withState();
   answer.html = wellFormed(rendered);
   const title = typeof part.title === 'function' ? await part.title(view) : part.title;

@@ -100,9 +100,10 @@ export function refusalOf({ response }: LiveAnswer): LiveAnswer {
   return { status: 'error', response };
 }
 
-/** Turns a refusal into an error with its reason as the code, where no node receives it. */
+/** Turns a refusal into an error with its reason as the code, and a `status` that Express sends. */
 export function accepted(name: string, answer: LiveAnswer, noun = 'part'): LiveAnswer {
   if (answer.status !== 'error') return answer;
   const { reason = 'refused', message } = answer.response as Record<string, string | undefined>;
-  throw new WaxwingError(reason, `the ${noun} '${name}' has refused: ${reason}`, message);
+  const status = reason === 'forbidden' ? 403 : reason === 'not_found' ? 404 : 400;
+  throw Object.assign(new WaxwingError(reason, `the ${noun} '${name}' has refused: ${reason}`, message), { status });
 }

@@ -1,7 +1,7 @@
 // Tests the query of events, `patch` with `merge`, `navigate` and `track`, without nodes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { html, live } from 'waxwing-client';
+import { html, live, refuse } from 'waxwing-client';
 import { answerOf } from './calls.mjs';
 
 let action;
@@ -52,6 +52,25 @@ test('merge takes linear time for a long query', async () => {
   const { url } = await run(page, ({ patch }) => patch({ q: 'x' }, merge));
   assert.ok(process.cpuUsage(start).user < 2_000_000, 'it needs less than 2 s of CPU time');
   assert.equal(url, `?${query}&q=x`);
+});
+
+test('navigate leaves a part that is gone', async () => {
+  const part = live('deleted', {
+    state: { isGone: false },
+    events: { run: (event) => ((event.state.isGone = true), action(event)) },
+    render: ({ state }) => (state.isGone ? refuse('not_found') : 'here'),
+  });
+  const page = await part.test('ann');
+  await assert.rejects(run(page, () => {}), { code: 'not_found' });
+  const { render } = await run(page, ({ navigate }) => navigate('/tickets'));
+  assert.deepEqual([render, page.navigations], [false, ['/tickets']]);
+});
+
+test('refused first HTML has the status for Express', async () => {
+  const part = live('refusing', { url: ({ query }) => refuse(query.get('why')), render: () => '' });
+  for (const [why, status] of [['forbidden', 403], ['not_found', 404], ['bad_status', 400]]) {
+    await assert.rejects(part.test('ann', {}, { query: { why } }), { status });
+  }
 });
 
 test('navigate stays on the site, and renders', async () => {

@@ -125,7 +125,14 @@ def _run_event(cls: type[Live], call: Json) -> Json:
             result = _change(part, children, call, event)
             is_changed = result.keys() & {"state", "url", "redirect"}
             is_skipped = event.skips_render and call.get("may_skip_render") and not is_changed
-            result |= {"render": False} if is_skipped else _render(cls, call, result, event)
+            try:
+                result |= {"render": False} if is_skipped else _render(cls, call, result, event)
+            except (Refused, PermissionDenied, Http404):
+                # The event has succeeded, and leaves a part that is gone, as after a deletion.
+                if not any(it["event"] == NAVIGATE for it in result.get("effects", ())):
+                    raise
+                kept = result.keys() & {"effects", "response"}
+                result = {name: result[name] for name in kept} | {"render": False}
     if "redirect" in result:
         drop_effect(result, NAVIGATE)
     if keys and not event.keeps_form:

@@ -21,6 +21,8 @@ class CommandsNode(Node):
 
     def __init__(self, parser: Parser, token: Token) -> None:
         self.calls = []
+        if "{{" in token.contents:
+            raise TemplateSyntaxError('js has {{ in a text; insert a variable as in "#{me}-menu"')
         groups = groupby(token.split_contents()[1:], lambda it: it == "then")
         for name, *words in (words for is_then, words in groups if not is_then):
             pairs = [re.fullmatch(r"(\w+)=(.+)", it) or it for it in words]
