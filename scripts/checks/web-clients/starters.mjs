@@ -272,15 +272,15 @@ const parent = createParent();
 const browser = await launchChromium();
 const projects = [];
 for (const kind of chosen.length ? chosen : Object.keys(LINTERS)) projects.push(await use(tests, browser, parent, kind));
+await browser.close();
 // A walk mostly waits for its restarts, so the rest runs meanwhile.
 const walks = tests.failed ? [] : projects.map(project => tests.run(`${project.kind}: a short walk`, async () => {
-  assert.equal(await walk(browser, project, [WALK_SEED], WALK_ACTIONS), 0);
+  assert.equal(await walk(project, [WALK_SEED], WALK_ACTIONS), 0);
 }, 300));
 await Promise.all([...walks, ...projects.map(async ({ kind, folder }) => {
   await tests.run(`${kind}: the tests of a clone`, () => run(["sh", "-ec", TEST_CLONE], folder), 240);
   await tests.run(`${kind}: its linter`, () => Promise.all(LINTERS[kind].map(linter => run(linter, folder))));
 })]);
-await browser.close();
 if (tests.failed) console.log(`starters: the projects are in ${parent}`);
 else rmSync(parent, { recursive: true });
 console.log(`starters: ${tests.passed} passed, ${tests.failed} failed`);

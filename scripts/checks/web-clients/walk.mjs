@@ -11,7 +11,7 @@
 import { randomInt } from "node:crypto";
 import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { launchChromium, noChromium } from "../chromium.mjs";
+import { noChromium } from "../chromium.mjs";
 import { NOTHING_CHECKED } from "../nodes.mjs";
 import { createParent, createProject, planProject, run } from "./project.mjs";
 import { walk } from "./walk/rounds.mjs";
@@ -31,18 +31,17 @@ if (noChromium) {
   process.exit(NOTHING_CHECKED);
 }
 
-const [parent, browser] = [createParent(), await launchChromium({ flags: ["--disable-gpu"] })];
+const parent = createParent();
 let [passed, failed] = [0, 0];
 for (const kind of chosen.length ? chosen : KINDS) {
   const seeds = values.seeds?.split(",").map(Number) ?? Array.from({ length: Number(values.fresh) }, () => randomInt(1, 1e9));
   const project = await planProject(program, parent, kind);
   await createProject(project);
   await run(["./serve", "install"], project.folder);
-  const faults = await walk(browser, project, seeds, Number(values.actions));
+  const faults = await walk(project, seeds, Number(values.actions));
   passed += seeds.length - faults;
   failed += faults;
 }
-await browser.close();
 if (failed) console.log(`walk: the projects and their logs are in ${parent}`);
 else rmSync(parent, { recursive: true });
 console.log(`walk: ${passed} passed, ${failed} failed`);

@@ -1,4 +1,5 @@
 // Leads the walkers through rounds. Each round begins with a restart, during which they continue.
+import { launchChromium } from "../../chromium.mjs";
 import { Database } from "./database.mjs";
 import { Servers } from "./servers.mjs";
 import { Walker } from "./walker.mjs";
@@ -17,13 +18,14 @@ const RESTARTS = [
 
 /**
  * Walks with each seed, and prints its result. Returns the number of seeds that have found a fault.
- * @param {import("playwright-core").Browser} browser
  * @param {import("../project.mjs").Project} project
  * @param {number[]} seeds
  * @param {number} actions
  */
-export async function walk(browser, project, seeds, actions) {
+export async function walk(project, seeds, actions) {
   const begin = performance.now();
+  // The walker decides when to leave an error page.
+  const browser = await launchChromium({ flags: ["--disable-auto-reload", "--disable-gpu"] });
   const servers = new Servers(project);
   const database = new Database(project.kind);
   const all = seeds.map((seed, number) => new Walker(seed, `walker${number}`, database));
@@ -52,7 +54,7 @@ export async function walk(browser, project, seeds, actions) {
       })]);
     }
   } finally {
-    await Promise.all([database.close(), ...all.map(walker => walker.end())]);
+    await Promise.all([database.close(), browser.close()]);
     await servers.stop();
   }
   for (const { seed, errors } of walkers) console.log(`${project.kind}: seed ${seed}: passed ${actions} actions, of which ${errors} showed an error`);

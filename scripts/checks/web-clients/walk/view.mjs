@@ -7,7 +7,7 @@
  * @property {string} [entry] identifies the entry of the history
  * @property {boolean} hasTurbo
  * @property {boolean} isErrorPage whether the browser shows its own error instead of a page
- * @property {boolean} isBusy whether the page loads, or shows that it waits for an answer
+ * @property {boolean} isBusy whether the page loads, debounces, or shows that it waits for an answer
  * @property {number} errors how many notices of errors this document has shown
  * @property {string[]} away the ids of the parts that are not connected, and "offline" for that notice
  * @property {number} parts
@@ -27,6 +27,13 @@ export function prepare() {
   const sheet = new CSSStyleSheet();
   sheet.replaceSync("* { transition: none !important; caret-color: transparent }");
   document.adoptedStyleSheets = [sheet];
+  // Nothing in the page shows that a debounce runs. The inner timer ends after that of the script.
+  window.debounces = 0;
+  addEventListener("input", ({ target }) => {
+    if (!target.hasAttribute("phx-debounce")) return;
+    window.debounces += 1;
+    setTimeout(() => setTimeout(() => window.debounces -= 1, target.getAttribute("phx-debounce")));
+  });
   window.errorsShown = 0;
   const isError = node => node.matches?.(".waxwing-notice[data-kind=error]");
   const seen = new WeakSet();
@@ -58,7 +65,7 @@ export async function nextView(known) {
       entry: navigation.currentEntry?.key,
       hasTurbo: "Turbo" in window,
       isErrorPage: location.protocol === "chrome-error:",
-      isBusy: document.readyState !== "complete" || all(BUSY).length > 0 || Boolean(navigation.transition),
+      isBusy: document.readyState !== "complete" || all(BUSY).length > 0 || window.debounces > 0 || Boolean(navigation.transition),
       errors: window.errorsShown ?? 0,
       away: all("[data-phx-session]:not(.phx-connected), .waxwing-notice[data-kind=offline]").map(it => it.id || "offline"),
       parts: all("[data-phx-session]").length,
