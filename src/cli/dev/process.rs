@@ -3,7 +3,9 @@
 use std::ffi::OsString;
 use std::fs::File;
 use std::io;
+use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use nix::sys::signal::{self, Signal};
@@ -32,7 +34,10 @@ impl Process {
         variables: &[(&str, OsString)],
         log: File,
     ) -> io::Result<Self> {
-        let mut command = Command::new(std::env::current_exe()?);
+        // After an upgrade has replaced the program, Linux no longer reports its path.
+        static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+        let current = std::env::current_exe()?;
+        let mut command = Command::new(PROGRAM.get_or_init(|| current));
         command
             .args(flags)
             .stdin(Stdio::piped())
