@@ -146,8 +146,8 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("balancer", "a rolling restart behind haproxy", || python("scripts/checks/balancer.py"))
         .if_changed("scripts/checks/balancer.py")
         .lanes(ALL_LANES),
-    check("starters", "waxwing new, until the board is in two windows", starters)
-        .if_changed("scripts/checks/web-clients/starters.mjs scripts/checks/web-clients/board.mjs")
+    check("starters", "waxwing new, two windows, and a random walk", starters)
+        .if_changed(STARTER_CHECKS)
         .lanes(ALL_LANES),
     check("memory", "a flood of each thing that a node keeps", || {
         python("scripts/checks/memory.py")
@@ -681,6 +681,10 @@ fn crowd() -> Result<()> {
 fn restarts() -> Result<()> {
     python("scripts/checks/restarts.py --restarts 4")
 }
+
+const STARTER_CHECKS: &str = "scripts/checks/web-clients/starters.mjs \
+    scripts/checks/web-clients/board.mjs scripts/checks/web-clients/profile.mjs \
+    scripts/checks/web-clients/project.mjs scripts/checks/web-clients/walk";
 
 fn starters() -> Result<()> {
     with_node("scripts/checks/web-clients/starters.mjs")
