@@ -28,6 +28,8 @@ export function adaptView(view: View): void {
   view.dropPendingRefs = () => {};
   // LiveView takes an answer for that of all earlier actions too, but these may still wait.
   const open = new Set<string | null>();
+  /** Actions that have ended before an earlier one, with their events. Their elements are still marked. */
+  const early = new Map<number, string>();
   view.putRef = (...args) => {
     const result = own.putRef.apply(view, args);
     open.add(`${result[0]}`);
@@ -35,12 +37,16 @@ export function adaptView(view: View): void {
   };
   view.undoElRef = (element, ref, event) => {
     const waits = (it: string | null) => open.has(it) && Number(it) < ref;
-    if (!REFS.some((name) => waits(element.getAttribute(name)))) own.undoElRef.call(view, element, ref, event);
+    if (REFS.some((name) => waits(element.getAttribute(name)))) early.set(ref, event);
+    else own.undoElRef.call(view, element, ref, event);
   };
   view.undoRefs = (ref, ...rest) => {
     const undo = () => {
+      const again = [...early];
+      early.clear();
       open.delete(`${ref}`);
       own.undoRefs.call(view, ref, ...rest);
+      for (const it of again) own.undoRefs.call(view, ...it);
     };
     if (redirected.delete(view.el)) setTimeout(undo, LEAVING_MS);
     else undo();

@@ -60,6 +60,25 @@ describe('actions of a part that is not joined', { skip }, () => {
     assertStayed(page);
   });
 
+  for (const isJoinFirst of [false, true]) {
+    test(`form works after its submit has expired ${isJoinFirst ? 'after' : 'before'} the join`, async (context) => {
+      const page = await openPaused(context);
+      const release = await page.hold();
+      await page.tab.fill('#text', 'Hi');
+      await click(page, '#save');
+      await page.tab.clock.runFor(7000);
+      if (isJoinFirst) await page.connect();
+      await page.tab.clock.runFor(1000);
+      await page.tab.waitForSelector(ERROR);
+      if (!isJoinFirst) await page.connect();
+      await release();
+      await page.shows('#log', 'check Hi');
+      assert.equal(await page.tab.locator('[class*=-loading], [data-phx-ref-src], :disabled').count(), 0);
+      await click(page, '#save');
+      await page.shows('#log', 'check Hi,save Hi');
+    });
+  }
+
   test('action that has waited fails within 15 seconds', async (context) => {
     const page = await openPaused(context);
     context.after(await page.hold().then((release) => () => release().catch(() => {})));
