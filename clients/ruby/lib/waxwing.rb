@@ -10,6 +10,11 @@ module Waxwing
   autoload :Fake, "waxwing/fake"
   autoload :Outbox, "waxwing/outbox"
 
+  # Interrupts a job that has not returned after the request to stop. A plain `rescue` lets it pass.
+  class Stopped < Exception; end # rubocop:disable Lint/InheritException
+
+  @stopping = false
+
   class << self
     # Replaces the shared client, for example with a Fake.
     attr_writer :client
@@ -18,6 +23,13 @@ module Waxwing
     def client
       @client ||= Http.new
     end
+
+    # Whether the job of this thread should return: its process ends, or the job was cancelled, has
+    # lost its ticket or has passed the worker's `timeout`.
+    def stopping? = @stopping || !Thread.current.thread_variable_get(:waxwing_stop).nil?
+
+    # Makes `stopping?` true in all threads of this process. A signal handler may call it.
+    def stop! = @stopping = true
 
     # Returns a proc that runs the block for the current tenant, in any thread or fiber:
     #
