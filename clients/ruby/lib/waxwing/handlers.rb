@@ -3,6 +3,7 @@
 require "strscan"
 require_relative "app"
 require_relative "tenant"
+require_relative "trace"
 
 module Waxwing
   # A call of a node, with the members that the manual's page "Handlers" lists. A member that the
@@ -101,7 +102,7 @@ module Waxwing
         call.payload = row["data"].unpack1("m") if row.key?("data")
         return foreign if Tenant.only && call.namespace != Tenant.only
 
-        result = Tenant.with(call.namespace) { yield call }
+        result = Tenant.with(call.namespace) { Trace.with(call.traceparent) { yield call } }
         return result if result.is_a?(Hash)
         unless [nil, false, true].include?(result)
           raise TypeError, "the handler returns a #{result.class}; return true, accept or refuse"

@@ -2,6 +2,7 @@
 
 require_relative "settings"
 require_relative "tokens"
+require_relative "trace"
 require_relative "transport"
 
 module Waxwing
@@ -189,7 +190,8 @@ module Waxwing
     end
 
     def request(verb, path, namespace, headers: {}, **options)
-      headers = { "waxwing-namespace" => namespace_of(namespace), **headers }.compact
+      headers = { "waxwing-namespace" => namespace_of(namespace), "traceparent" => Trace.parent,
+                  **headers }.compact
       @transport.request(verb, path, headers:, **options)
     end
 
