@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "pushed_jobs"
 require_relative "routes"
 
 module Waxwing
@@ -7,6 +8,12 @@ module Waxwing
   #
   #   mount Waxwing::Endpoint.new, at: "/waxwing"
   class Endpoint
+    # All endpoints share the threads of the server, and outlive a reload of Rails' routes.
+    PUSHED = PushedJobs.new
+    private_constant :PUSHED
+
+    attr_reader :routes
+
     # `routes` is a Routes, or anything else with `call`. `secret` replaces that of WAXWING_APP.
     def initialize(routes = Routes.new, secret: nil)
       @routes = routes
@@ -22,14 +29,18 @@ module Waxwing
         ["webhook-#{_1}", env["HTTP_WEBHOOK_#{_1.upcase}"]]
       end
       @secret ||= App.find!("the secret of the handler").handler_secret
-      reply(*Handlers.respond(headers, read(env["rack.input"]), secret: @secret) do
-              @routes.call(_1)
-            end)
+      arrived = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+      body = read(env["rack.input"])
+      reply(*Handlers.respond(headers, body, secret: @secret) { answer(_1, arrived) })
     end
 
     def inspect = "#<#{self.class}>"
 
     private
+
+    def answer(call, arrived)
+      call.type == "job" ? PUSHED.answer(call, arrived) { @routes.call(call) } : @routes.call(call)
+    end
 
     def read(input)
       input.rewind if input.respond_to?(:rewind)

@@ -3,31 +3,58 @@
 require_relative "codec"
 
 module Waxwing
-  # Runs the jobs that nodes push, and builds their answers.
+  # Runs the jobs of a worker or of a request, and builds their answers.
   #
   # Invariant: nodes repeat a job of Active Job only if its run was interrupted, its class is
   # unknown, or its retry was not enqueued.
   module Jobs
     # The longest error text that the database keeps.
     ERROR_LENGTH_MAX = 2000
+    NO_ROUTE = { status: "error", error: "the handler has no route for this kind of job" }.freeze
 
     # Active Job has decided on a retry, but could not enqueue it.
     class RetryLost < StandardError; end
 
     module_function
 
-    def active_job?(call)
-      defined?(::ActiveJob) && call.payload.is_a?(Hash) && call.payload["job_class"] == call.kind
-    end
-
     def run_active_job(call)
+      is_serialized = call.payload.is_a?(Hash) && call.payload["job_class"] == call.kind
       # During a deployment, the next attempt may reach a process that has the class.
-      return { status: "error", error: "the class is unknown" } unless call.kind.safe_constantize
+      job_class = call.kind.safe_constantize if call.kind.match?(/\A(::)?[[:upper:]]/)
+      unless job_class.is_a?(Class) && job_class < ::ActiveJob::Base
+        return is_serialized ? { status: "error", error: "the class is unknown" } : NO_ROUTE
+      end
+      return answer("failed") { execute(call, call.payload) } if is_serialized
 
-      job = call.payload.merge("provider_job_id" => call.id.delete_prefix("job_").to_i)
-      answer("failed") { ::ActiveJob::Base.execute(job) }
+      answer("failed") { run_plain(call, build(job_class, call.payload)) }
     rescue StandardError, ScriptError => e
       failure("error", e)
+    end
+
+    def execute(call, data)
+      ::ActiveJob::Base.execute(data.merge("provider_job_id" => call.id.delete_prefix("job_").to_i))
+    end
+
+    # Runs a job that only names its class, as a cron entry does.
+    def run_plain(call, job)
+      job.job_id = call.uid if call.uid
+      # The row lacks the group that enforces the limit.
+      return enqueue_limited(job) if job.class.try(:waxwing_limit)
+
+      job.queue_name = call.queue
+      execute(call, job.serialize)
+    end
+
+    def enqueue_limited(job)
+      job.enqueue(once: job.job_id)
+    rescue ActiveRecord::ActiveRecordError => e
+      raise RetryLost, "the job is not enqueued with its limit: #{e.message}"
+    end
+
+    # A list has the arguments. An object, also at the end of a list, has the keyword arguments.
+    def build(job_class, payload)
+      *arguments, last = values = payload.is_a?(Array) ? payload : [payload].compact
+      last.is_a?(Hash) ? job_class.new(*arguments, **last.symbolize_keys) : job_class.new(*values)
     end
 
     # The answer "done", or the one with this status if the block raises an exception.

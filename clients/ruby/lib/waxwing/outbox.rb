@@ -1,9 +1,12 @@
 # frozen_string_literal: true
 
 require_relative "tenant"
+require_relative "trace"
+require_relative "transactions"
 
 module Waxwing
-  # Messages and jobs that commit with the transaction of ActiveRecord::Base.
+  # Messages and jobs that commit with the transaction of ActiveRecord::Base, whatever the current
+  # role and shard are.
   module Outbox
     # The codes of errors by SQLSTATE.
     CODES = { "WX400" => "invalid", "WX403" => "forbidden", "WX413" => "payload_too_large",
@@ -13,46 +16,95 @@ module Waxwing
     class << self
       # The nodes publish the message after the commit.
       def publish(topic, event, payload = {}, namespace: nil)
-        call("publish", namespace, topic: Codec.identifier("topic", topic),
-                                   event: Codec.identifier("event", event),
-                                   payload: Codec.dump(payload))
+        message = { topic: Codec.identifier("topic", topic),
+                    event: Codec.identifier("event", event), payload: Codec.dump(payload) }
+        call("publish", message, **context(namespace))
         nil
       end
 
       # Returns the id of the job. The options are those of the manual's page "Jobs".
-      def enqueue(queue, kind, payload = {}, group: nil, run_at: nil, priority: nil, key: nil,
-                  once: nil, namespace: nil)
-        names = { queue:, kind:, grp: group, key:, once: }.compact
-        names = names.to_h { |name, value| [name, Codec.identifier(name, value)] }
-        call("enqueue", namespace, **names, payload: Codec.dump(payload), priority:,
-                                            run_at: run_at&.to_time&.iso8601(6))
+      def enqueue(queue, kind, payload = {}, group: nil, group_limit: nil, run_at: nil,
+                  priority: nil, key: nil, once: nil, namespace: nil)
+        job = { queue:, kind:, payload:, group:, group_limit:, run_at:, priority:, key:, once: }
+        enqueue_all([job], namespace:).first
+      end
+
+      # Enqueues hashes with :queue, :kind, :payload and the options of `enqueue`, in one statement.
+      # Returns their ids.
+      def enqueue_all(jobs, namespace: nil) = prepare(jobs, namespace:).call
+
+      # Checks the jobs, and returns a proc that enqueues them for the current tenant and trace.
+      def prepare(jobs, namespace: nil)
+        rows = jobs.map { row(**_1) }
+        context = context(namespace)
+        -> { insert(rows, **context) }
       end
 
       private
 
-      def call(function, namespace, **arguments)
-        namespace = namespace.nil? ? Tenant.current : Tenant.check(namespace)
-        arguments = arguments.merge(namespace:).compact
-        return Waxwing.client.record(function, arguments) if Waxwing.client.is_a?(Fake)
-
-        list = arguments.each_key.with_index(1).map { |name, at| "#{name} => $#{at}" }.join(", ")
-        query("SELECT waxwing.#{function}(#{list})#{'::text' if function == 'publish'}", arguments)
+      def row(queue:, kind:, payload: {}, group: nil, group_limit: nil, run_at: nil, priority: nil,
+              key: nil, once: nil)
+        names = { queue:, kind:, **{ group:, key:, once: }.compact }
+        names = names.to_h { |name, value| [name, Codec.identifier(name, value)] }
+        { **names, payload: Codec.dump(payload), group_limit:, priority:,
+                   run_at: run_at&.to_time&.iso8601(6) }.compact
       end
 
-      def query(sql, arguments)
-        ActiveRecord::Base.connection_pool.with_connection do |connection|
+      def context(namespace)
+        namespace = namespace.nil? ? Tenant.current : Tenant.check(namespace)
+        { namespace:, trace: Trace.parent }
+      end
+
+      # A single job needs no `enqueue_all`, which older schemas lack.
+      def insert(rows, **context)
+        if fake? || (rows.size <= 1 && rows.none? { _1[:group_limit] })
+          return rows.map { call("enqueue", _1.transform_keys(group: :grp), **context) }
+        end
+
+        # The payload is already JSON.
+        list = rows.map { %(#{JSON.generate(_1.except(:payload)).chop},"payload":#{_1[:payload]}}) }
+        call("enqueue_all", { jobs: "[#{list.join(',')}]" }, **context).scan(/\d+/).map(&:to_i)
+      end
+
+      def fake? = Waxwing.client.is_a?(Fake)
+
+      def call(function, arguments, namespace:, trace:)
+        arguments = arguments.merge(namespace:).compact
+        return Waxwing.client.record(function, arguments) if fake?
+
+        list = arguments.each_key.with_index(1).map { |name, at| "#{name} => $#{at}" }.join(", ")
+        sql = "SELECT waxwing.#{function}(#{list})#{'::text' unless function == 'enqueue'}"
+        sql += " FROM set_config('waxwing.traceparent', $#{arguments.size + 1}, true)" if trace
+        query(sql, [*arguments.values, *trace])
+      end
+
+      def query(sql, values)
+        Transactions.pool.with_connection do |connection|
           check(connection)
           # Unlike select_value, this bypasses the query cache.
-          connection.exec_query(sql, "Waxwing", arguments.values).rows.dig(0, 0)
+          log_warnings(connection) { connection.exec_query(sql, "Waxwing", values).rows.dig(0, 0) }
         end
       rescue ActiveRecord::StatementInvalid => e
         raise refusal(e.cause.try(:result)) || e
       end
 
+      # Without a receiver, the warning that no node uses the database would miss the log.
+      def log_warnings(connection)
+        logger = ActiveRecord::Base.logger or return yield
+        raw = connection.raw_connection
+        before = raw.set_notice_receiver do |notice|
+          fields = [PG::PG_DIAG_MESSAGE_PRIMARY, PG::PG_DIAG_MESSAGE_HINT]
+          logger.warn("waxwing: #{fields.filter_map { notice.error_field(_1) }.join('; ')}")
+        end
+        yield
+      ensure
+        raw.set_notice_receiver(&before) if raw && !raw.finished?
+      end
+
       def refusal(result)
         code = CODES[result&.error_field(PG::PG_DIAG_SQLSTATE)] or return
         if code == "no_schema"
-          return Error.new("the application's database lacks the functions of Waxwing",
+          return Error.new("the application's database lacks a function of Waxwing",
                            code:, hint: "run `waxwing dev --database URL` or `waxwing database " \
                                         "migrate`; in a test, use Waxwing::Fake")
         end

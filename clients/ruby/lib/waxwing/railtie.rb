@@ -1,14 +1,28 @@
 # frozen_string_literal: true
 
+require_relative "schema_dumps"
 require_relative "turbo"
 
 module Waxwing
   # Connects the gem to Rails. An application's own settings take precedence.
   class Railtie < ::Rails::Railtie
     initializer "waxwing.active_job", before: "active_job.set_configs" do
-      if defined?(::ActiveJob)
-        path = "active_job/queue_adapters/waxwing_adapter"
-        ::ActiveJob::QueueAdapters.autoload(:WaxwingAdapter, path)
+      # A job's class needs `limits_concurrency` with the adapter for tests, too.
+      require "active_job/queue_adapters/waxwing_adapter" if defined?(::ActiveJob)
+    end
+
+    initializer "waxwing.schema_dumps" do
+      SchemaDumps.install
+    end
+
+    rake_tasks do
+      namespace :waxwing do
+        desc "Run jobs (JOB_THREADS, JOB_PROCESSES, JOB_GRACE, JOB_TIMEOUT, QUEUES)"
+        # The task :environment would turn eager loading off.
+        task :work do
+          require_relative "rails_worker"
+          RailsWorker.new(::Rails.application).run
+        end
       end
     end
 

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative "executor"
 require_relative "handlers"
 require_relative "jobs"
 
@@ -35,9 +36,19 @@ module Waxwing
       self
     end
 
+    # The queues that a worker serves, or nil for all. Active Job invents the names of its queues.
+    def queues = (@jobs.keys.map(&:first).uniq unless defined?(::ActiveJob))
+
+    # The kinds that a worker serves in these queues, or nil for all.
+    def kinds(queues = nil)
+      return if defined?(::ActiveJob)
+
+      @jobs.keys.filter_map { |queue, kind| kind if !queues || queues.include?(queue) }.uniq
+    end
+
     # Returns the answer to a call.
     def call(call)
-      return run_job(call) if call.type == "job"
+      return Executor.wrap { run_job(call) } if call.type == "job"
       # A refusal would drop a stored event, and its sender may read no reply.
       return { status: "failed", error: "Routes has no topics with state" } if stored?(call)
 
@@ -69,9 +80,9 @@ module Waxwing
     def run_job(call)
       block = @jobs[[call.queue, call.kind]]
       return Jobs.answer("error") { block.call(call) } if block
-      return Jobs.run_active_job(call) if Jobs.active_job?(call)
+      return Jobs.run_active_job(call) if defined?(::ActiveJob)
 
-      { status: "error", error: "the handler has no route for this kind of job" }
+      Jobs::NO_ROUTE
     end
   end
 end

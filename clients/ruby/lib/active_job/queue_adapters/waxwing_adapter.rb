@@ -1,29 +1,55 @@
 # frozen_string_literal: true
 
+require "active_job"
 require "waxwing"
+require "waxwing/job_options"
+require "waxwing/outbox"
 
 module Waxwing
-  # Enqueues Active Job's jobs in the application's transaction. The nodes send them to Endpoint.
+  # Enqueues Active Job's jobs in the transaction of ActiveRecord::Base, or after the commit of
+  # another database. A worker takes them, or the nodes push them to Endpoint.
   class JobAdapter
     def enqueue(job) = enqueue_at(job, nil)
 
     def enqueue_at(job, timestamp)
-      # A job that runs twice, as after a lost answer, enqueues only one retry.
-      once = "#{job.job_id}:#{job.executions}" if job.provider_job_id && job.executions.positive?
-      job.provider_job_id = Outbox.enqueue(job.queue_name, job.class.name, job.serialize,
-                                           run_at: timestamp && Time.at(timestamp),
-                                           priority: job.priority, once:)
+      insert([[job, timestamp]], job.class.waxwing_after_commit)
     rescue ActiveRecord::ActiveRecordError => e
-      raise unless once
+      raise unless job.waxwing_retry?
 
       raise Jobs::RetryLost, "the retry is not enqueued: #{e.message}"
+    end
+
+    # For ActiveJob.perform_all_later.
+    def enqueue_all(jobs)
+      jobs.group_by { _1.class.waxwing_after_commit }.each do |after_commit, part|
+        insert(part.map { [_1, _1.scheduled_at&.to_f] }, after_commit)
+        part.each { _1.try(:successfully_enqueued=, true) }
+      end
+      jobs.size
     end
 
     # Rails 7.2 would otherwise wait for the commit, and a crash could then lose the job.
     def enqueue_after_transaction_commit? = false
 
-    # For the continuations of Rails 8.1.
-    def stopping? = false
+    # Whether a job should save its progress, and enqueue itself again. A job that was cancelled or
+    # runs elsewhere must not do that, so it ends here.
+    def stopping?(_job = nil)
+      raise Stopped, "the job was cancelled, or has lost its ticket" if Waxwing.try(:lost?)
+
+      Waxwing.stopping? || PushedJobs.stopping?
+    end
+
+    private
+
+    # `after_commit` is the setting of the jobs' class, or nil if it has none.
+    def insert(pairs, after_commit)
+      rows = pairs.map { |job, time| job.to_waxwing.merge(run_at: time && Time.at(time)) }
+      statement = Outbox.prepare(rows)
+      run = -> { statement.call.zip(pairs) { |id, (job, _)| job.provider_job_id = id } }
+      return run.call if after_commit == false || Waxwing.client.is_a?(Fake)
+
+      Transactions.after_commits(all: after_commit, &run)
+    end
   end
 end
 
@@ -33,3 +59,5 @@ module ActiveJob
     class WaxwingAdapter < Waxwing::JobAdapter; end
   end
 end
+
+ActiveSupport.on_load(:active_job) { prepend Waxwing::JobOptions }
