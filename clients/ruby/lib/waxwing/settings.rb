@@ -26,6 +26,8 @@ module Waxwing
       @app = App.find(app, configured: nodes.any? || has_key || ca)
       @app_key = @app&.key.to_s
       @pinned = @app && (!ca || (nodes.any? && !has_key)) ? @app.authorities : []
+      # The command line's variable may be set for other nodes, so it replaces no authority.
+      @more_trusted = ca || @app ? [] : certificates_of_commands
       @is_shuffled = nodes.empty?
       @addresses = parse(nodes, secure: ca || @pinned.any? || @app&.public?)
       @addresses.each { check_destination(_1) } if @app && !has_key
@@ -87,9 +89,18 @@ module Waxwing
 
     def tls_options(ca: nil, cert: nil, cert_key: nil)
       trusted = @pinned.any? || !ca ? @pinned : certificates(:ca, ca)
-      store = OpenSSL::X509::Store.new.tap { |it| trusted.each { it.add_cert(_1) } }
+      store = OpenSSL::X509::Store.new
+      store.set_default_paths if @more_trusted.any?
+      (trusted += @more_trusted).each { store.add_cert(_1) }
       options = { verify_mode: OpenSSL::SSL::VERIFY_PEER, cert_store: (store if trusted.any?) }
       options.merge(cert || cert_key ? identity(cert, cert_key || cert) : {}).compact
+    end
+
+    def certificates_of_commands
+      path = variable("WAXWING_TLS_CA")
+      path && File.file?(path) ? certificates(:ca, File.binread(path)) : []
+    rescue SettingError, SystemCallError
+      []
     end
 
     def identity(cert, cert_key)

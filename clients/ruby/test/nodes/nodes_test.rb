@@ -32,6 +32,18 @@ class NodesTest < Minitest::Test
     assert_equal 1001, client.who(topic).size
   end
 
+  def test_client_without_app_trusts_authority_of_commands
+    app = Waxwing::App.find
+    count = -> { Waxwing::Http.new("https://#{app.http.first}", app: "", key: app.key).count("a") }
+    Dir.mktmpdir do |folder|
+      with_variables("WAXWING_TLS_CA" => "#{folder}/ca.pem") do
+        assert_includes assert_code("no_node", &count).message, "the certificate is not trusted"
+        File.write("#{folder}/ca.pem", app.authorities.map(&:to_pem).join)
+        assert_equal 0, count.call
+      end
+    end
+  end
+
   def test_node_of_another_authority_is_refused
     address = Waxwing::App.find.http.first
     error = assert_code("no_node") { Waxwing::Http.new(address, app: VECTORS["value"]).count("a") }
