@@ -7,6 +7,7 @@ calls      The gem's tests that need nodes, with each Ruby of the variable RUBIE
 failover   Four processes with eight threads each publish with keys through a drain and a kill.
            Each confirmed message arrives once.
 idle       A publish without a key moves on after the node of its idle connection was killed.
+worker     The worker keeps its promises through crashes, signals and outages: ruby_worker.py.
 """
 
 from __future__ import annotations
@@ -15,14 +16,17 @@ import os
 import secrets
 import subprocess
 import sys
+import tempfile
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import ruby_worker
 from cluster_checks import PATIENCE_S, expect, main, wait
 from cluster_checks import write_private as write
 from nodes import ENVIRONMENT, Node, background, group_flags, run, temporary_nodes
+from postgres import temporary_postgres
 
 GEM = Path(__file__).resolve().parents[2] / "clients/ruby"
 APP = """[[app]]
@@ -135,5 +139,17 @@ def idle(program: Path) -> None:
                 node.kill()
 
 
+def worker(program: Path) -> None:
+    with tempfile.TemporaryDirectory() as name, temporary_postgres(fsync="off") as database:
+        folder = Path(name)
+        write(folder / "waxwing.app.toml", ruby_worker.APP)
+        write(url := folder / "database-url", database.url)
+        run(program, "database", "migrate", "--database", database.url, cwd=folder)
+        with app_nodes(program, ruby_worker.APP, "--database-url-file", url) as (nodes, app):
+            for ruby in os.environ.get("RUBIES", "ruby").split(os.pathsep):
+                ruby_worker.check_worker(ruby, app, nodes, database)
+
+
 if __name__ == "__main__":
-    sys.exit(main({"calls": calls, "failover": failover, "idle": idle}, __doc__))
+    checks = {"calls": calls, "failover": failover, "idle": idle, "worker": worker}
+    sys.exit(main(checks, __doc__))

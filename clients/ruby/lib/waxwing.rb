@@ -9,6 +9,7 @@ require_relative "waxwing/http"
 module Waxwing
   autoload :Fake, "waxwing/fake"
   autoload :Outbox, "waxwing/outbox"
+  autoload :Worker, "waxwing/worker"
 
   # Interrupts a job that has not returned after the request to stop. A plain `rescue` lets it pass.
   class Stopped < Exception; end # rubocop:disable Lint/InheritException
@@ -26,7 +27,10 @@ module Waxwing
 
     # Whether the job of this thread should return: its process ends, or the job was cancelled, has
     # lost its ticket or has passed the worker's `timeout`.
-    def stopping? = @stopping || !Thread.current.thread_variable_get(:waxwing_stop).nil?
+    def stopping? = @stopping || !Thread.current.thread_variable_get(:waxwing_job)&.reason.nil?
+
+    # Whether the job of this thread was cancelled or has lost its ticket. Nodes ignore its answer.
+    def lost? = Thread.current.thread_variable_get(:waxwing_job)&.reason == :lost
 
     # Makes `stopping?` true in all threads of this process. A signal handler may call it.
     def stop! = @stopping = true

@@ -131,6 +131,21 @@ class TransportTest < Minitest::Test
     assert_equal [3, 2], [node.heads.size, node.sockets.size]
   end
 
+  def test_requests_carry_the_current_trace
+    script = <<~RUBY
+      module OpenTelemetry
+        def self.propagation = self
+        def self.inject(headers) = headers.update("traceparent" => "00-a-b-01", "baggage" => "c")
+      end
+      Waxwing::Http.new(ARGV[0]).publish("a", "b")
+    RUBY
+    node = server { [200, OK] }
+    client(node).publish("a", "b")
+    assert system(RbConfig.ruby, "-I#{__dir__}/../lib", "-rwaxwing", "-e", script, node.url)
+    assert_equal([[], ["00-a-b-01"]],
+                 node.heads.map { _1.scan(/^(?:traceparent|baggage): (\S+)/i).flatten })
+  end
+
   def test_client_follows_its_key_file
     Dir.mktmpdir do |folder|
       File.write(key_file = "#{folder}/key", "one\n")

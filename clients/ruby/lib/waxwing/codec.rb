@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require "json"
+require "strscan"
 require "time"
 require_relative "errors"
 require_relative "model"
@@ -23,6 +24,30 @@ module Waxwing
     def dump(value) = JSON.generate(plain(value, 0), max_nesting: false)
 
     def parse(bytes) = JSON.parse(bytes.dup.force_encoding(Encoding::UTF_8), max_nesting: DEPTH_MAX)
+
+    # The bytes of each outermost object, in JSON that `parse` may refuse.
+    def objects_of(list)
+      scanner = StringScanner.new(list)
+      depth = 0
+      bounds = []
+      while scanner.skip_until(/[{}]|"(?:[^"\\]++|\\.)*+"/n)
+        bounds << (scanner.pos - 1) if scanner.matched == "{" && (depth += 1) == 1
+        bounds << scanner.pos if scanner.matched == "}" && (depth -= 1).zero?
+      end
+      bounds.each_slice(2).map { |from, to| list.byteslice(from...to) }
+    end
+
+    # The answer of /v1/work. A job lacks its payload if `parse` refuses that.
+    def work(bytes)
+      parse(bytes)
+    rescue JSON::ParserError
+      jobs = objects_of(bytes.b.delete_prefix("{")).map do |job|
+        parse(job)
+      rescue JSON::ParserError
+        parse(job.sub(/,"payload":.*/mn, "}"))
+      end
+      parse("{#{bytes.b[/"lost":[^{}]*\}\s*\z/n]}").merge("jobs" => jobs)
+    end
 
     # Strings without a real encoding, as from sockets or under LANG=C, are taken for UTF-8.
     def utf8(text)

@@ -19,6 +19,13 @@ module Waxwing
       # node was killed, which would look like a lost answer.
       def ended? = started? && (@socket.closed? || @socket.io.to_io.wait_readable(0))
 
+      # Ends the connection for the node, even if a forked process has a copy of the socket.
+      def cut
+        @socket.io.to_io.shutdown(:WR) unless @socket.closed?
+      ensure
+        finish
+      end
+
       private
 
       def connect
@@ -57,7 +64,7 @@ module Waxwing
       @lock.synchronize { idle[address] << connection }
       response
     ensure
-      finish(connection) unless response
+      finish(connection, :cut) unless response
     end
 
     def close
@@ -84,8 +91,8 @@ module Waxwing
       connection
     end
 
-    def finish(connection)
-      connection.finish if connection&.started?
+    def finish(connection, how = :finish)
+      connection.public_send(how) if connection&.started?
     rescue *Faults::OF_NETWORK
       nil
     end

@@ -1,6 +1,5 @@
 # frozen_string_literal: true
 
-require "strscan"
 require_relative "app"
 require_relative "tenant"
 require_relative "trace"
@@ -74,18 +73,7 @@ module Waxwing
       def rows(body, is_list)
         is_list ? Codec.parse(body) : [Codec.parse(body)]
       rescue JSON::ParserError
-        is_list ? objects_of(body.b).flat_map { rows(_1, false) } : [nil]
-      end
-
-      def objects_of(list)
-        scanner = StringScanner.new(list)
-        depth = 0
-        bounds = []
-        while scanner.skip_until(/[{}]|"(?:[^"\\]++|\\.)*+"/n)
-          bounds << (scanner.pos - 1) if scanner.matched == "{" && (depth += 1) == 1
-          bounds << scanner.pos if scanner.matched == "}" && (depth -= 1).zero?
-        end
-        bounds.each_slice(2).map { |from, to| list.byteslice(from...to) }
+        is_list ? Codec.objects_of(body.b).flat_map { rows(_1, false) } : [nil]
       end
 
       # Refuses a page, and lets a job wait for another attempt.

@@ -13,10 +13,12 @@ module Waxwing
     # Nodes wait 8 s for the messages that other nodes keep, and 10 s for a removal.
     HISTORY_SECONDS = 10
     REMOVE_SECONDS = 15
+    # A take may last this much longer than its `wait`.
+    TAKE_SECONDS = 5
     ONCE_BYTES = (1..255)
     # A longer topic or event name travels in the body of a publish.
     NAME_BYTES_MAX = 1024
-    private_constant :HISTORY_SECONDS, :REMOVE_SECONDS, :ONCE_BYTES, :NAME_BYTES_MAX
+    private_constant :HISTORY_SECONDS, :REMOVE_SECONDS, :TAKE_SECONDS, :ONCE_BYTES, :NAME_BYTES_MAX
 
     # - `app` replaces the value of WAXWING_APP. With "", the client ignores the variable.
     # - `nodes` (WAXWING_URL, with commas) are tried in their order. Default: `waxwing dev`. Each
@@ -144,6 +146,16 @@ module Waxwing
       raise Error.new("the client can't sign tokens", hint:) unless @signer
 
       @signer.token(user, namespace: namespace_of(namespace), **options)
+    end
+
+    # Sends a request of Worker. `wait` is how many seconds the node may need beyond the usual.
+    def work(body, namespace:, takes:, wait:) # :nodoc:
+      options = { kind: takes ? :take : :repeatable, patience: wait ? wait + TAKE_SECONDS : 0 }
+      request("POST", "/v1/work", namespace, body:, **options).tap do |answer|
+        next if answer.values_at("jobs", "lost", "again").all?(Array)
+
+        raise Error.new("the answer is not that of a node", hint: Faults::PORT)
+      end
     end
 
     def inspect = "#<#{self.class}>"

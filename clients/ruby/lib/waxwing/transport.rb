@@ -23,7 +23,8 @@ module Waxwing
     # Nodes refuse a longer path. For a much longer one, their answer has no reason.
     PATH_LENGTH_MAX = 8 << 10
 
-    # `kind` is :repeatable, :publish, or :keyed for a publish whose messages all have a key.
+    # `kind` is :repeatable, :publish, :keyed for a publish whose messages all have a key, or :take
+    # for a request that starts jobs.
     # `patience` is for answers that may take longer than the timeout.
     Request = Struct.new(:verb, :path, :body, :headers, :kind, :patience, keyword_init: true)
 
@@ -164,6 +165,11 @@ module Waxwing
         raise Faults.unknown_outcome(error.message, "see the log of the proxy")
       end
 
+      # The database may have started the jobs, so the worker must abandon this take.
+      if request.kind == :take && error.code == "database_down"
+        try_last(address)
+        raise error
+      end
       raise Unreached, error if response.code == "503" && error.code != "outcome_unknown"
 
       raise error
@@ -171,13 +177,19 @@ module Waxwing
 
     # Net::HTTP returns the start of a cut answer without an error.
     def success(address, body, request)
-      answer = Faults.json(body)
+      answer = request.kind == :take ? jobs(body) : Faults.json(body)
       return answer if answer
       if request.kind != :repeatable && (body.empty? || body.start_with?("{"))
         raise Faults.unknown_outcome("#{address}: #{Faults::CUT.first}", Faults::CUT.last)
       end
 
       raise Error.new("#{address} has not answered like a node", hint: Faults::PORT)
+    end
+
+    def jobs(body)
+      Codec.work(body).then { _1 if _1.is_a?(Hash) }
+    rescue JSON::ParserError
+      nil
     end
 
     # Lets later requests of all threads prefer the other addresses.
