@@ -27,7 +27,10 @@ module Waxwing
 
     # Whether the job of this thread should return: its process ends, or the job was cancelled, has
     # lost its ticket or has passed the worker's `timeout`.
-    def stopping? = @stopping || !Thread.current.thread_variable_get(:waxwing_job)&.reason.nil?
+    def stopping?
+      job = Thread.current.thread_variable_get(:waxwing_job)
+      @stopping || (job ? !job.reason.nil? : PushedJobs.stopping?)
+    end
 
     # Whether the job of this thread was cancelled or has lost its ticket. Nodes ignore its answer.
     def lost? = Thread.current.thread_variable_get(:waxwing_job)&.reason == :lost
