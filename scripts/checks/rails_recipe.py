@@ -1,51 +1,64 @@
 #!/usr/bin/env python3
-"""Follows docs/recipes/rails.md in a new Rails application, with three nodes that use TLS.
+"""Follows docs/recipes/rails.md in a new application of Rails 7.2, with three nodes that use TLS.
 
-    scripts/checks/rails_recipe.py WAXWING
+    scripts/checks/rails_recipe.py WAXWING      as root
 
 The gem installs from a Git URL, and from its built file. A page in Chromium receives broadcasts,
-and catches up after a kill. Jobs follow their transaction and the rules of Active Job. Rails' Redis
-adapter reaches a node.
+and catches up after a kill. Jobs follow their transaction and the rules of Active Job, in the
+worker and pushed. A long job runs once while Puma restarts and nodes are killed, and again after a
+kill of the worker. Rails' Redis adapter reaches a node. The machine's own Rails runs one job.
 
-The folder rails_recipe has the application's own files.
+The application runs in Debian 13, which the first run installs in the build folder. The folder
+rails_recipe has the application's own files. With LONG_JOB_S=120, the long job takes this many
+seconds, in a queue with the default timeout.
 """
 
 from __future__ import annotations
 
+import os
 import re
+import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping
+import time
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
-from cluster_checks import NotRun, expect, main, run_script, wait
-from nodes import ENVIRONMENT, Failed, Node, free_port, run
-from postgres import Postgres, temporary_postgres
+import debian13
+from cluster_checks import PATIENCE_S, NotRun, expect, main, run_script, wait
+from nodes import ENVIRONMENT, Failed, Node, free_port, run, wait_until
+from postgres import Postgres, processes, temporary_postgres
 from ruby_gem import GEM, app_nodes
 
 HERE = Path(__file__).resolve().parent
 RECIPE = (GEM.parents[1] / "docs/recipes/rails.md").read_text()
 BLOCKS = re.findall(r"^```\w+\n(.*?)^```$", RECIPE, re.S | re.M)
 OWN_FILES = {
-    ".": ["jobs_test.rb", "redis_test.rb", "tenant.rb"],
+    ".": ["application_test.rb", "jobs_test.rb", "redis_test.rb", "tenant.rb"],
     "app/controllers": ["orders_controller.rb"],
-    "app/jobs": ["counting_job.rb", "receipt_job.rb"],
+    "app/jobs": ["counting_job.rb", "digest_job.rb", "long_job.rb", "receipt_job.rb"],
     "app/models": ["order.rb", "run.rb"],
     "db": ["schema.rb"],
 }
 SKIPPED = (
-    "bundle git javascript sprockets spring listen bootsnap action-mailer action-mailbox "
-    "action-text active-storage system-test jbuilder webpack-install"
+    "bundle git javascript hotwire asset-pipeline bootsnap action-mailer action-mailbox "
+    "action-text active-storage system-test jbuilder docker rubocop brakeman ci"
 )
 # Debian lacks the gems for development that a new application lists.
 GEMS = ["railties", "activerecord", "activejob", "actioncable", "pg", "puma"]
 GEMFILE = "".join(f'gem "{it}"\n' for it in GEMS) + 'gem "turbo-rails", path: "turbo"\n'
 TURBO_GEM = 'Gem::Specification.new("turbo-rails", "2.0") { _1.summary = _1.author = "-" }'
+TIMEOUT_S = 12
+LONG_JOB_S = int(os.environ.get("LONG_JOB_S", 2 * TIMEOUT_S))
+QUEUES = '[[app.queue]]\nname = "pushed"\npull = false\n'
+if "LONG_JOB_S" not in os.environ:
+    QUEUES += f'[[app.queue]]\nname = "long"\ntimeout = "{TIMEOUT_S}s"\n'
 
 
 def blocks(part: str) -> str:
@@ -54,78 +67,26 @@ def blocks(part: str) -> str:
     return found
 
 
-def check_built_gem(shop: Path, variables: Mapping[str, str]) -> None:
-    (shop / "Gemfile").write_text(f'{GEMFILE}gem "waxwing-client"\n')
-    script = f"""
-        gem build -C {GEM} waxwing-client.gemspec --output "$PWD/waxwing-client.gem"
-        gem install --local waxwing-client.gem
-        bundle install --local
-        bin/rails runner 'load "transaction.rb"; puts $LOADED_FEATURES.grep(/waxwing_adapter/)'"""
-    printed = run_script(script, shop, variables)
-    expect(f"Rails loads the installed gem: {printed}", "/gems/waxwing-client-" in printed)
-
-
-def create(program: Path, folder: Path) -> Path:
-    """Creates the application, and makes the recipe's edits."""
-    clone, shop = folder / "waxwing", folder / "shop"
-    shutil.copytree(GEM, clone / "clients/ruby")
-    commit = "git init -q; git add .; git -c user.name=test -c user.email=test commit -qm gem"
-    run_script(commit, clone, {})
-    skips = " ".join(f"--skip-{it}" for it in SKIPPED.split())
-    run_script(f"rails new shop --database postgresql {skips}", folder, {})
-    for place, names in OWN_FILES.items():
-        for name in names:
-            shutil.copy(HERE / "rails_recipe" / name, shop / place)
-    (shop / "turbo/lib").mkdir(parents=True)
-    (shop / "turbo/turbo-rails.gemspec").write_text(TURBO_GEM)
-    shutil.copy(HERE / "frameworks/rails/lib/turbo.rb", shop / "turbo/lib/turbo-rails.rb")
-    scripts = HERE / "node_modules/@hotwired/turbo-rails/app/assets/javascripts"
-    shutil.copy(scripts / "turbo.js", shop / "public")
-
-    def insert(file: str, after: str, text: str) -> None:
-        content = (shop / file).read_text()
-        expect(f"{file} has {after}", after in content)
-        (shop / file).write_text(content.replace(after, f"{after}\n{text}", 1))
-
-    def edit(file: str, after: str, own: str = "") -> None:
-        insert(file, after, blocks(f"# {file}") + own)
-
-    gem = blocks("# Gemfile").replace("/srv/git/waxwing", str(clone))
-    (shop / "Gemfile").write_text(GEMFILE + gem)
-    # With a Git source, Bundler installs into this folder.
-    run_script("bundle install --local", shop, {"GEM_HOME": str(folder / "gems")})
-    run(program, "init", cwd=shop)
-    with (shop / "waxwing.app.toml").open("a") as file:
-        file.write(blocks("# waxwing.app.toml"))
-    (shop / "config/cable.yml").write_text(blocks("# config/cable.yml"))
-    edit("config/application.rb", "< Rails::Application")
-    edit("config/routes.rb", "draw do", 'get "/orders/:view", to: "orders#show"')
-    edit(
-        "app/views/layouts/application.html.erb",
-        "<head>",
-        '<script type="module" src="/turbo.js"></script>',
-    )
-    views = {"cable": '<%= turbo_stream_from "orders" %>', "events": blocks("waxwing_stream_from")}
-    (shop / "app/views/orders").mkdir()
-    (shop / "app/views/orders/_order.html.erb").write_text("<li><%= order.name %></li>")
-    for name, tag in views.items():
-        (shop / f"app/views/orders/{name}.html.erb").write_text(f'{tag}<ul id="orders"></ul>')
-    (shop / "transaction.rb").write_text(blocks("Order.transaction"))
-    return shop
-
-
 @contextmanager
-def running(command: list[str], log: Path, variables: Mapping[str, str]) -> Iterator[None]:
+def running(command: list[str], log: Path) -> Iterator[subprocess.Popen[bytes]]:
+    """Runs a command during the block, and then kills its process group."""
     with log.open("ab") as output:
         process = subprocess.Popen(
-            command, cwd=log.parent, env={**ENVIRONMENT, **variables}, stdout=output, stderr=output
+            command,
+            env=ENVIRONMENT,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
         )
     try:
-        yield
+        yield process
     except Failed as failure:
-        raise Failed(f"{failure}\n--- {log.name}\n{log.read_text()[-3000:]}") from None
+        end = log.read_text(errors="replace")[-3000:]
+        raise Failed(f"{failure}\n--- {log.name}\n{end}") from None
     finally:
-        process.kill()
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
         process.wait()
 
 
@@ -139,69 +100,261 @@ def status_of(url: str, body: bytes | None = None) -> int:
     return 0
 
 
-def check_pages(shop: Path, url: str, variables: Mapping[str, str], node: Node) -> None:
+class Shop:
+    """The application. Its commands run in Debian 13, where `folder` is /tmp."""
+
+    def __init__(self, folder: Path, database: Postgres):
+        self.folder, self.files, self.database = folder, folder / "shop", database
+        self.port = free_port()
+        self.url = f"http://127.0.0.1:{self.port}"
+        # With a Git source, Bundler installs into GEM_HOME.
+        self.variables = {"DATABASE_URL": database.url, "GEM_HOME": "/tmp/gems"}
+
+    def command(self, script: str, cwd: str = "shop") -> list[str]:
+        return debian13.inside(self.folder, f"cd {cwd}\n{script}", self.variables)
+
+    def run(self, script: str, cwd: str = "shop") -> str:
+        return run_script(shlex.join(self.command(script, cwd)), self.folder, {})
+
+    def runner(self, code: str) -> str:
+        return self.run(f"bin/rails runner {shlex.quote(code)}")
+
+    def test(self, command: str) -> None:
+        """Runs Minitest, which also succeeds without a test."""
+        printed = self.run(command)
+        summary = re.search(r"^[1-9]\d* runs, .* 0 failures, 0 errors.*", printed, re.M)
+        if not summary:
+            raise Failed(f"no test ran in {command}:\n{printed}")
+        print(f"{command}: {summary[0]}", flush=True)
+
+    def insert(self, file: str, after: str, text: str) -> None:
+        content = (self.files / file).read_text()
+        expect(f"{file} has {after}", after in content)
+        (self.files / file).write_text(content.replace(after, f"{after}\n{text}", 1))
+
+    def has_pages(self) -> bool:
+        return status_of(f"{self.url}/orders/cable") == 200
+
+    def runs(self, name: str) -> list[int]:
+        """The process id of each run with this name."""
+        pids = self.database.sql(f"SELECT pid FROM runs WHERE name = '{name}' ORDER BY id")
+        return list(map(int, pids.split()))
+
+    @contextmanager
+    def puma(self) -> Iterator[subprocess.Popen[bytes]]:
+        server = f"exec bin/rails server --binding=127.0.0.1 --port={self.port}"
+        (self.files / "tmp/pids/server.pid").unlink(missing_ok=True)
+        with running(self.command(server), self.folder / "puma.log") as process:
+            wait("Rails answers", self.has_pages)
+            yield process
+
+    @contextmanager
+    def worker(self) -> Iterator[subprocess.Popen[bytes]]:
+        command = self.command("exec bin/rails waxwing:work")
+        with running(command, self.folder / "worker.log") as process:
+            yield process
+
+
+def create(program: Path, shop: Shop) -> None:
+    """Creates the application, and follows the recipe."""
+    files = shop.files
+    shutil.copytree(GEM, shop.folder / "waxwing/clients/ruby")
+    commit = "git init -q; git add .; git -c user.name=test -c user.email=test commit -qm gem"
+    shop.run(commit, "waxwing")
+    skips = " ".join(f"--skip-{it}" for it in SKIPPED.split())
+    shop.run(f"rails new shop --database postgresql {skips}", ".")
+    for place, names in OWN_FILES.items():
+        for name in names:
+            shutil.copy(HERE / "rails_recipe" / name, files / place)
+    (files / "turbo/lib").mkdir(parents=True)
+    (files / "turbo/turbo-rails.gemspec").write_text(TURBO_GEM)
+    shutil.copy(HERE / "frameworks/rails/lib/turbo.rb", files / "turbo/lib/turbo-rails.rb")
+    scripts = HERE / "node_modules/@hotwired/turbo-rails/app/assets/javascripts"
+    shutil.copy(scripts / "turbo.js", files / "public")
+    script = '<script type="module" src="/turbo.js"></script>'
+    shop.insert("app/views/layouts/application.html.erb", "<head>", script)
+
+    gem = blocks("# Gemfile").replace("/srv/git/waxwing", "/tmp/waxwing")
+    (files / "Gemfile").write_text(GEMFILE + gem)
+    run(program, "init", cwd=files)
+    shop.run("bundle install --local; bin/rails generate waxwing:install")
+
+    every_second = 'pattern = "* * * * * *"'
+    cron = re.sub(r'pattern = ".*"', every_second, blocks("[[app.cron]]"))
+    with (files / "waxwing.app.toml").open("a") as file:
+        file.write(f"{blocks('history =')}{cron}overlap = false\n{QUEUES}")
+    routes = blocks("# config/routes.rb") + 'get "/orders/:view", to: "orders#show"'
+    shop.insert("config/routes.rb", "draw do", routes)
+    views = {"cable": '<%= turbo_stream_from "orders" %>', "events": blocks("waxwing_stream_from")}
+    (files / "app/views/orders").mkdir()
+    (files / "app/views/orders/_order.html.erb").write_text("<li><%= order.name %></li>")
+    for name, tag in views.items():
+        (files / f"app/views/orders/{name}.html.erb").write_text(f'{tag}<ul id="orders"></ul>')
+    (files / "transaction.rb").write_text(blocks("Order.transaction"))
+    (files / "options.rb").write_text(blocks("limits_concurrency"))
+
+
+def start_again(node: Node) -> None:
+    # With an authority, `start` would pass a certificate. This node derives its own.
+    authority, node.ca = node.ca, None
+    node.start_again()
+    node.ca = authority
+    access = ["--cluster-secret-file", node.folder / "cluster.secret", "--node", node.grpc]
+    run(node.program, *access, "wait", "--members=3", "--converged", "--timeout=50s")
+
+
+def check_pushed_jobs(shop: Shop) -> None:
+    """No worker runs."""
+    expect("an unsigned call is refused", status_of(f"{shop.url}/waxwing", b"{}") == 401)
+    shop.test("QUEUE=pushed bin/rails runner jobs_test.rb")
+
+
+def check_worker(shop: Shop) -> None:
+    wait("the cron entry runs its class", lambda: shop.runs("digest"))
+    shop.test("QUEUE=counting bin/rails runner jobs_test.rb")
+    shop.test("bin/rails runner application_test.rb")
+    job = shop.files / "app/jobs/digest_job.rb"
+    job.write_text(job.read_text().replace('"digest"', '"edited"'))
+    wait("the worker reloads an edited job", lambda: shop.runs("edited"))
+
+
+def check_pages(shop: Shop, node: Node) -> None:
     """Pages connect to `node`."""
-    log = shop / "pages.log"
+    log = shop.folder / "pages.log"
 
     def shows(line: str) -> None:
         wait(f"Chromium prints {line!r}", lambda: line in log.read_text().splitlines())
 
-    with running(["node", str(HERE / "rails_recipe/pages.mjs"), url], log, {}):
+    with running(["node", str(HERE / "rails_recipe/pages.mjs"), shop.url], log):
         shows("connected")
-        run_script("bin/rails runner transaction.rb", shop, variables)
+        shop.runner("transaction.rb")
         shows("cable: tea")
         shows("events: tea")
         node.kill()
-        broadcast = (
+        shop.runner(
             'Turbo::StreamsChannel.broadcast("orders", "append", "orders", "<li>missed</li>")'
         )
-        run_script(f"bin/rails runner '{broadcast}'", shop, variables)
-        node.ca = None  # The node derives its certificate.
-        node.start_again()
+        start_again(node)
         shows("events: tea missed")
 
 
-def check_redis_adapter(shop: Path, variables: Mapping[str, str], node: Node) -> None:
-    with (shop / "Gemfile").open("a") as file:
+def check_long_jobs(shop: Shop, nodes: list[Node]) -> None:
+    """Three jobs would hold all threads of Puma. Each runs until the script releases it."""
+    names = ["first", "second", "third"]
+
+    def job(name: str) -> str:
+        where = f"queue = 'long' AND payload->'arguments'->>0 = '{name}'"
+        return shop.database.sql(f"SELECT status, attempt FROM waxwing.jobs WHERE {where}")
+
+    def finish(name: str, runs: int) -> None:
+        shop.database.sql(f"INSERT INTO runs (name) VALUES ('release {name}')")
+        wait(f"the {name} job is done", lambda: job(name).startswith("done"))
+        seen = job(name), len(shop.runs(name))
+        expect(f"the {name} job has {runs} runs: {seen}", seen == (f"done|{runs}", runs))
+
+    def pages_answer() -> bool:
+        expect("pages answer while long jobs run", shop.has_pages())
+        return True
+
+    with shop.worker() as worker:
+        with shop.puma() as puma:
+            shop.runner(f"{names}.each {{ LongJob.perform_later(_1) }}")
+            wait("the long jobs start", lambda: all(map(shop.runs, names)))
+            end = time.monotonic() + LONG_JOB_S
+            pages_answer()
+            stop(puma)
+        with shop.puma():
+            # One of the nodes is the dispatcher, and one serves the worker.
+            for node in nodes:
+                node.kill()
+                pages_answer()
+                start_again(node)
+            # A ticket that the worker no longer extends would expire in this time.
+            end = max(end, time.monotonic() + TIMEOUT_S + 3)
+            seconds = LONG_JOB_S + PATIENCE_S
+            wait_until("time passes", seconds, lambda: pages_answer() and time.monotonic() > end, 1)
+        finish("first", 1)
+        finish("second", 1)
+        children = shop.runs("third")
+        expect("the third job has started once", len(children) == 1)
+        worker.kill()
+
+        def has_child() -> bool:
+            return any(pid in children and state[0] != "Z" for pid, _, state in processes())
+
+        wait("the child ends with its supervisor", lambda: not has_child())
+    with shop.worker() as worker:
+        wait("the job of the killed worker starts again", lambda: len(shop.runs("third")) > 1)
+        finish("third", 2)
+        expect("the worker exits with 0 after SIGTERM", stop(worker) == 0)
+
+
+def stop(process: subprocess.Popen[bytes]) -> int | None:
+    process.terminate()
+    wait("the process ends after SIGTERM", lambda: process.poll() is not None)
+    return process.returncode
+
+
+def check_built_gem(shop: Shop) -> None:
+    (shop.files / "Gemfile").write_text(f'{GEMFILE}gem "waxwing-client"\n')
+    printed = shop.run("""
+        gem build -C /tmp/waxwing/clients/ruby waxwing-client.gemspec --output /tmp/built.gem
+        gem install --local --no-document /tmp/built.gem
+        bundle install --local
+        bin/rails generate waxwing:install
+        bin/rails runner 'load "transaction.rb"; puts $LOADED_FEATURES.grep(/waxwing_adapter/)'""")
+    expect(f"Rails loads the installed gem: {printed}", "/gems/waxwing-client-" in printed)
+
+
+def check_redis_adapter(shop: Shop, node: Node) -> None:
+    with (shop.files / "Gemfile").open("a") as file:
         file.write('gem "redis"\n')
-    (shop / "config/cable.yml").write_text(
-        blocks("ssl_params").replace("production", "development")
-    )
-    shutil.copy(node.folder / "ca.pem", shop / "config")
-    redis = {"WAXWING_REDIS_URL": f"rediss://{node.redis}", "WAXWING_KEY": node.key}
-    run_script(
-        "bundle install --local; bin/rails runner redis_test.rb", shop, {**variables, **redis}
-    )
+    cable = blocks("ssl_params").replace("production", "development")
+    (shop.files / "config/cable.yml").write_text(cable)
+    shutil.copy(node.folder / "ca.pem", shop.files / "config")
+    shop.variables |= {"WAXWING_REDIS_URL": f"rediss://{node.redis}", "WAXWING_KEY": node.key}
+    shop.run("bundle install --local")
+    shop.test("bin/rails runner redis_test.rb")
 
 
-def check_application(program: Path, folder: Path, database: Postgres) -> None:
-    shop, port = create(program, folder), free_port()
-    url = f"http://127.0.0.1:{port}"
-    app_file = (shop / "waxwing.app.toml").read_text().replace("${APP_URL}", url)
-    run(program, "database", "migrate", "--database", database.url, cwd=shop)
-    (folder / "database-url").write_text(database.url)
-    (folder / "database-url").chmod(0o600)
-    with app_nodes(program, app_file, "--database-url-file", folder / "database-url") as (
-        nodes,
-        app,
-    ):
-        variables = {"WAXWING_APP": app, "DATABASE_URL": database.url, "GEM_HOME": f"{folder}/gems"}
-        run_script("bin/rails db:schema:load", shop, variables)
-        server = ["bin/rails", "server", "--binding=127.0.0.1", f"--port={port}"]
-        with running(server, shop / "server.log", variables):
-            wait("Rails answers", lambda: status_of(f"{url}/orders/cable") == 200)
-            expect("an unsigned call is refused", status_of(f"{url}/waxwing", b"{}") == 401)
-            print(run_script("bin/rails runner jobs_test.rb", shop, variables))
-            check_pages(shop, url, variables, nodes[2])
-        check_built_gem(shop, variables)
-        check_redis_adapter(shop, variables, nodes[0])
+def check_own_rails(shop: Shop) -> None:
+    """Debian 12 has Rails 6.1."""
+    probe = "ruby -r logger -r rails -r active_record -r active_job -r pg -r rake -e ''"
+    if subprocess.run(probe, shell=True, capture_output=True).returncode != 0:
+        print("this machine has no Rails of its own")
+        return
+    variables = {name: shop.variables[name] for name in ("DATABASE_URL", "WAXWING_APP")}
+    command = ["ruby", "-I", str(GEM / "lib"), str(HERE / "rails_recipe/one_file.rb")]
+    print(run_script(shlex.join(command), shop.folder, variables).splitlines()[-1])
+
+
+def check_application(program: Path, shop: Shop) -> None:
+    create(program, shop)
+    app_file = (shop.files / "waxwing.app.toml").read_text().replace("${APP_URL}", shop.url)
+    run(program, "database", "migrate", "--database", shop.database.url, cwd=shop.files)
+    url_file = shop.folder / "database-url"
+    url_file.write_text(shop.database.url)
+    url_file.chmod(0o600)
+    with app_nodes(program, app_file, "--database-url-file", url_file) as (nodes, app):
+        shop.variables["WAXWING_APP"] = app
+        shop.run("bin/rails db:schema:load")
+        with shop.puma():
+            check_pushed_jobs(shop)
+            with shop.worker():
+                check_worker(shop)
+                check_pages(shop, nodes[2])
+        check_long_jobs(shop, nodes)
+        check_built_gem(shop)
+        check_redis_adapter(shop, nodes[0])
+        check_own_rails(shop)
 
 
 def recipe(program: Path) -> None:
-    if not all(map(shutil.which, ["rails", "puma", "chromium"])):
-        raise NotRun("needs Rails, Puma and Chromium")
+    if not shutil.which("chromium"):
+        raise NotRun("needs Chromium")
+    debian13.install()
     with tempfile.TemporaryDirectory() as folder, temporary_postgres(fsync="off") as database:
-        check_application(program, Path(folder), database)
+        check_application(program, Shop(Path(folder), database))
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 # Records each run, and raises `error` in the first `failures` of them.
 class CountingJob < ApplicationJob
-  queue_as :counting
+  queue_as ENV.fetch("QUEUE", "counting")
   retry_on IOError, wait: 0, attempts: 3
   discard_on KeyError
 

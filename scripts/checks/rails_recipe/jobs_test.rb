@@ -2,10 +2,10 @@
 
 require "minitest/autorun"
 
-# Runs in the application, while its server and the nodes run.
+# Runs in the application, for the queue of the variable QUEUE: a pull queue or a pushed one.
 class JobsTest < Minitest::Test
   def rows(job)
-    ActiveRecord::Base.connection.exec_query(<<~SQL, nil, [job.job_id]).to_a
+    Run.lease_connection.exec_query(<<~SQL, nil, [job.job_id]).to_a
       SELECT id, queue, priority, status, attempt FROM waxwing.jobs
       WHERE payload->>'job_id' = $1 ORDER BY id
     SQL
@@ -22,6 +22,8 @@ class JobsTest < Minitest::Test
     rows(job).pluck("status")
   end
 
+  def setup = runs.delete_all
+
   def runs = Run.where(name:).order(:id)
 
   def test_job_follows_its_transaction
@@ -37,7 +39,7 @@ class JobsTest < Minitest::Test
   def test_options_reach_the_queue
     began = Time.current
     job = CountingJob.set(wait: 2.seconds, priority: -1).perform_later(name)
-    assert_equal([[job.provider_job_id, "counting", -1]],
+    assert_equal([[job.provider_job_id, CountingJob.queue_name, -1]],
                  rows(job).map { _1.values_at("id", "queue", "priority") })
     assert_equal %w[done], statuses(job)
     assert_operator runs.first.created_at, :>=, began + 2
@@ -58,39 +60,12 @@ class JobsTest < Minitest::Test
     assert_equal %w[done], statuses(job)
   end
 
-  def test_refusal_has_its_code
-    error = assert_raises(Waxwing::Error) { CountingJob.perform_later("x" * 300_000) }
-    assert_equal "payload_too_large", error.code
-  end
-
-  def test_process_of_one_tenant_stays_in_it
-    FileUtils.cp("config/cable.yml", "cable.saved")
-    File.write("config/cable.yml", "development: { adapter: waxwing, namespace: acme }")
-    printed = IO.popen(["bin/rails", "runner", "tenant.rb"], &:read)
-    assert_equal %w[shop.acme 1 acme acme other_tenant], printed.split
-  ensure
-    FileUtils.mv("cable.saved", "config/cable.yml")
-  end
-
-  # The server lacks this class.
+  # The server and the worker lack this class.
   class NewJob < ApplicationJob; end
 
   def test_nodes_retry_an_unknown_class
-    job = NewJob.perform_later
+    job = NewJob.set(queue: CountingJob.queue_name).perform_later
     wait_until("a second attempt") { rows(job).first["attempt"] > 1 }
     refute_equal "failed", rows(job).first["status"]
-  end
-
-  def test_message_follows_its_transaction
-    Run.transaction do
-      Waxwing::Outbox.publish("room:1", "dropped")
-      raise ActiveRecord::Rollback
-    end
-    Waxwing::Outbox.publish("room:1", "kept", Run.new(name: "a"))
-    messages = []
-    wait_until("it arrives") do
-      (messages = Waxwing.client.history("room:1", since: 5.minutes).messages).any?
-    end
-    assert_equal([%w[kept a]], messages.map { [_1.event, _1.json["name"]] })
   end
 end

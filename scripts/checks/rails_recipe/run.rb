@@ -1,4 +1,6 @@
 # frozen_string_literal: true
 
 # One run of a job.
-class Run < ApplicationRecord; end
+class Run < ApplicationRecord
+  before_create { self.pid = Process.pid }
+end
