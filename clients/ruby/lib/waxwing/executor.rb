@@ -10,7 +10,17 @@ module Waxwing
       app = ::Rails.application if defined?(::Rails.application)
       return yield unless app&.initialized?
 
-      app.executor.active? ? nested(app.executor.new, &) : app.reloader.wrap(&)
+      app.executor.active? ? nested(app.executor.new, &) : outermost(app.reloader, &)
+    end
+
+    # The executor would report the stop of a deployment as an error of the application.
+    def outermost(reloader)
+      result = reloader.wrap do
+        yield
+      rescue Stopped => e
+        e
+      end
+      result.is_a?(Stopped) ? raise(result) : result
     end
 
     # A request already runs the executor, whose `wrap` would do nothing.

@@ -18,8 +18,9 @@ module Waxwing
       log_to_terminal if ::Rails.env.development?
       @routes = mounted_routes unless reloading?
       prepare_connections(settings.fetch(:threads, 5)) if defined?(::ActiveRecord::Base)
+      warn_of_split_limits(::ActiveJob::Base.descendants) if defined?(::ActiveJob)
       Worker.new(self, **settings, logger: ::Rails.logger).run
-    rescue SettingError => e
+    rescue Error => e
       abort "waxwing: #{e.message}"
     end
 
@@ -31,7 +32,25 @@ module Waxwing
         grace: seconds("JOB_GRACE"), timeout: seconds("JOB_TIMEOUT") }.compact
     end
 
+    # A limit applies within one queue. No enqueue can check this, because it may not have loaded
+    # the other classes.
+    def warn_of_split_limits(classes)
+      classes.group_by { _1.waxwing_limit&.group }.each do |group, members|
+        next if group.nil? || members.uniq { fixed_queue(_1) }.one?
+
+        ::Rails.logger.warn("waxwing: #{members.join(', ')} share the `group` of a limit, but " \
+                            "each queue counts by itself; give these classes one queue")
+      end
+    end
+
     private
+
+    # A block of `queue_as` may need the arguments of a job.
+    def fixed_queue(job_class)
+      job_class.new.queue_name
+    rescue StandardError
+      nil
+    end
 
     def queues
       names = @variables["QUEUES"].to_s.split(",").map(&:strip).reject(&:empty?)

@@ -34,9 +34,9 @@ module Waxwing
     # Whether a job should save its progress, and enqueue itself again. A job that was cancelled or
     # runs elsewhere must not do that, so it ends here.
     def stopping?(_job = nil)
-      raise Stopped, "the job was cancelled, or has lost its ticket" if Waxwing.try(:lost?)
+      raise Stopped, "the job was cancelled, or has lost its ticket" if Waxwing.lost?
 
-      Waxwing.stopping? || PushedJobs.stopping?
+      Waxwing.stopping?
     end
 
     private
