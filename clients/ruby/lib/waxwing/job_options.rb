@@ -3,13 +3,13 @@
 require_relative "queue_name"
 
 module Waxwing
-  # Adds job keys, idempotency keys, groups and limits of concurrency to ActiveJob::Base:
+  # Adds job keys, idempotency keys, groups, tenants and limits of concurrency to ActiveJob::Base:
   #
   #   IndexJob.set(key: "post-3").perform_later(post)
   #
   # Other adapters ignore these options.
   module JobOptions
-    NAMES = %i[key once group].freeze
+    NAMES = %i[key once group namespace].freeze
     LIMITS = 1..10_000
     GROUP_BYTES_MAX = 1024
 
@@ -81,7 +81,12 @@ module Waxwing
       super
     end
 
-    # The job as Outbox.enqueue_all takes it, without its time.
+    # Both exceptions mean that the job runs again. With `discard_on Exception`, it would be done.
+    def rescue_with_handler(error)
+      error.is_a?(Stopped) || error.is_a?(Jobs::RetryLost) ? raise(error) : super
+    end
+
+    # The job as Outbox.enqueue_all takes it, with its namespace and without its time.
     def to_waxwing
       options = @waxwing_options || {}
       limit = waxwing_group(options[:group])

@@ -10,7 +10,6 @@ module Waxwing
   module Jobs
     # The longest error text that the database keeps.
     ERROR_LENGTH_MAX = 2000
-    NO_ROUTE = { status: "error", error: "the handler has no route for this kind of job" }.freeze
 
     # Active Job has decided on a retry, but could not enqueue it.
     class RetryLost < StandardError; end
@@ -22,7 +21,8 @@ module Waxwing
       # During a deployment, the next attempt may reach a process that has the class.
       job_class = call.kind.safe_constantize if call.kind.match?(/\A(::)?[[:upper:]]/)
       unless job_class.is_a?(Class) && job_class < ::ActiveJob::Base
-        return is_serialized ? { status: "error", error: "the class is unknown" } : NO_ROUTE
+        return { status: "error", error: "#{call.kind} is no class of Active Job in this " \
+                                         "process, and `routes.job` has no block for it" }
       end
       return answer("failed") { execute(call, call.payload) } if is_serialized
 

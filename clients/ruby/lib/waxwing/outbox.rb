@@ -6,7 +6,7 @@ require_relative "transactions"
 
 module Waxwing
   # Messages and jobs that commit with the transaction of ActiveRecord::Base, whatever the current
-  # role and shard are.
+  # role and shard are. While another database has a transaction open, they wait for its commit.
   module Outbox
     # The codes of errors by SQLSTATE.
     CODES = { "WX400" => "invalid", "WX403" => "forbidden", "WX413" => "payload_too_large",
@@ -18,29 +18,33 @@ module Waxwing
       def publish(topic, event, payload = {}, namespace: nil)
         message = { topic: Codec.identifier("topic", topic),
                     event: Codec.identifier("event", event), payload: Codec.dump(payload) }
-        call("publish", message, **context(namespace))
+        context = context(namespace)
+        when_due(nil) { call("publish", message, **context) }
         nil
       end
 
-      # Returns the id of the job. The options are those of the manual's page "Jobs".
+      # Returns the id of the job, or nil if it waits for another database. The options are those of
+      # the manual's page "Jobs".
       def enqueue(queue, kind, payload = {}, group: nil, group_limit: nil, run_at: nil,
                   priority: nil, key: nil, once: nil, namespace: nil)
         job = { queue:, kind:, payload:, group:, group_limit:, run_at:, priority:, key:, once: }
-        enqueue_all([job], namespace:).first
+        enqueue_all([job], namespace:)&.first
       end
 
       # Enqueues hashes with :queue, :kind, :payload and the options of `enqueue`, in one statement.
-      # Returns their ids.
-      def enqueue_all(jobs, namespace: nil) = prepare(jobs, namespace:).call
-
-      # Checks the jobs, and returns a proc that enqueues them for the current tenant and trace.
-      def prepare(jobs, namespace: nil)
+      # Returns their ids, or nil if the jobs wait for a commit; the block receives the ids in both
+      # cases. With `after_commit: true`, the jobs wait for all databases, and with false for none.
+      def enqueue_all(jobs, namespace: nil, after_commit: nil, &inserted)
         rows = jobs.map { row(**_1) }
         context = context(namespace)
-        -> { insert(rows, **context) }
+        when_due(after_commit) { insert(rows, **context).tap { inserted&.call(_1) } }
       end
 
       private
+
+      def when_due(after_commit, &)
+        after_commit == false || fake? ? yield : Transactions.after_commits(all: after_commit, &)
+      end
 
       def row(queue:, kind:, payload: {}, group: nil, group_limit: nil, run_at: nil, priority: nil,
               key: nil, once: nil)
@@ -91,7 +95,8 @@ module Waxwing
       # Without a receiver, the warning that no node uses the database would miss the log.
       def log_warnings(connection)
         logger = ActiveRecord::Base.logger or return yield
-        raw = connection.raw_connection
+        # Since Rails 7.1, the method turns off automatic reconnects for the rest of the request.
+        raw = connection.instance_variable_get(:@raw_connection) || connection.raw_connection
         before = raw.set_notice_receiver do |notice|
           fields = [PG::PG_DIAG_MESSAGE_PRIMARY, PG::PG_DIAG_MESSAGE_HINT]
           logger.warn("waxwing: #{fields.filter_map { notice.error_field(_1) }.join('; ')}")

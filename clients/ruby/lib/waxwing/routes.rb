@@ -82,7 +82,7 @@ module Waxwing
       return Jobs.answer("error") { block.call(call) } if block
       return Jobs.run_active_job(call) if defined?(::ActiveJob)
 
-      Jobs::NO_ROUTE
+      { status: "error", error: "the handler has no route for this kind of job" }
     end
   end
 end

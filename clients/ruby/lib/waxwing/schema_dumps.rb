@@ -7,7 +7,14 @@ module Waxwing
   module SchemaDumps
     # For db/structure.sql.
     module Structure
-      def structure_dump(filename, flags) = super(filename, [*flags, "--exclude-schema=waxwing"])
+      # The triggers of `waxwing.watch` need the functions and rows of the schema.
+      TRIGGERS = /^(--\n--\ Name:\ .*\ !?waxwing_\w+;\ Type:\ TRIGGER;.*\n--\n\n)?
+                  (CREATE|ALTER\ TABLE\ .*)\ TRIGGER\ "?!?waxwing_(roles_)?\d+_\w+.*;\n+/x
+
+      def structure_dump(filename, flags)
+        super(filename, [*flags, "--exclude-schema=waxwing"])
+        File.binwrite(filename, File.binread(filename).gsub(TRIGGERS, ""))
+      end
     end
 
     # For db/schema.rb, which lists schemas since Rails 7.1, and their tables since 8.1.

@@ -25,7 +25,8 @@ module Waxwing
     end
 
     # Runs the block when the open transactions of all other databases have committed, or with
-    # `all`, those of the jobs' database too. Any rollback before that drops the block.
+    # `all`, those of the jobs' database too. Any rollback before that drops the block. Returns
+    # the block's result, or nil if the block has to wait.
     def after_commits(all:, &block)
       open = open_pools
       awaited = all || open.empty? ? open : open - [pool]
@@ -40,6 +41,7 @@ module Waxwing
         end
         it.active_connection?.add_transaction_record(Listener.new(on_end))
       end
+      nil
     end
 
     # `connected_to` would raise an error where the application prohibits a change of shards.

@@ -24,6 +24,10 @@ class AdapterTest < Minitest::Test
     limits_concurrency key: :all, group: "exports"
   end
 
+  class HandlingTestJob < TestJob
+    discard_on Exception
+  end
+
   def test_continued_job_has_one_successor_for_each_row
     TestJob.action = proc do |part|
       self.arguments = [part + 1]
@@ -146,6 +150,24 @@ class AdapterTest < Minitest::Test
       assert adapter.stopping? && adapter.stopping?(TestJob.new)
       Waxwing.stub(:lost?, true) { assert_raises(Waxwing::Stopped) { adapter.stopping? } }
     end
+  end
+
+  def test_no_handler_of_a_job_swallows_its_stop
+    HandlingTestJob.perform_later
+    TestJob.action = proc { raise Waxwing::Stopped }
+    assert_raises(Waxwing::Stopped) { run_row(rows.first) }
+    row = rows.first
+    TestJob.action = proc { retry_job }
+    Waxwing::Outbox.stub(:enqueue_all, proc { raise ActiveRecord::ConnectionNotEstablished }) do
+      assert_equal "error", run_row(row)[:status]
+    end
+  end
+
+  def test_option_selects_the_tenant
+    TestJob.set(namespace: "acme").perform_later
+    TestJob.perform_later
+    assert_equal %w[acme default], rows.pluck("namespace")
+    assert_raises(Waxwing::SettingError) { TestJob.set(namespace: "").perform_later }
   end
 
   def test_stop_is_no_error_of_the_application

@@ -50,6 +50,19 @@ class DatabasesTest < Minitest::Test
                   "twin" => [0, 1], "twin!" => [0, 0] })
   end
 
+  def test_outbox_follows_another_database
+    [true, false].each do |is_kept|
+      called = functions do
+        Billing.transaction do
+          Waxwing::Outbox.publish("nobody", "created")
+          Waxwing::Outbox.enqueue("default", TestJob.name, run_at: 1.day.from_now)
+          raise ActiveRecord::Rollback unless is_kept
+        end
+      end
+      assert_equal is_kept ? %w[publish enqueue] : [], called
+    end
+  end
+
   def test_second_pool_inserts_in_its_transaction
     Twin.transaction { assert TestJob.perform_later.provider_job_id }
   end
@@ -95,6 +108,8 @@ class DatabasesTest < Minitest::Test
 
   def test_dumps_lack_our_schema
     sql("CREATE SCHEMA own")
+    sql("CREATE TABLE own.items (id integer PRIMARY KEY)")
+    sql("SELECT waxwing.watch('own.items', 'items')::text")
     config = Base.connection_db_config
     %i[ruby sql].each do |format|
       Tempfile.create do |file|
@@ -108,6 +123,6 @@ class DatabasesTest < Minitest::Test
     end
   ensure
     ENV.delete("SCHEMA")
-    sql("DROP SCHEMA own")
+    sql("DROP SCHEMA own CASCADE")
   end
 end

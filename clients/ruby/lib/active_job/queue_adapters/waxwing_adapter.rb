@@ -43,12 +43,12 @@ module Waxwing
 
     # `after_commit` is the setting of the jobs' class, or nil if it has none.
     def insert(pairs, after_commit)
-      rows = pairs.map { |job, time| job.to_waxwing.merge(run_at: time && Time.at(time)) }
-      statement = Outbox.prepare(rows)
-      run = -> { statement.call.zip(pairs) { |id, (job, _)| job.provider_job_id = id } }
-      return run.call if after_commit == false || Waxwing.client.is_a?(Fake)
-
-      Transactions.after_commits(all: after_commit, &run)
+      rows = pairs.map { |job, time| [job, job.to_waxwing.merge(run_at: time && Time.at(time))] }
+      rows.group_by { |_, row| row.delete(:namespace) }.each do |namespace, part|
+        Outbox.enqueue_all(part.map(&:last), namespace:, after_commit:) do |ids|
+          part.zip(ids) { |(job, _), id| job.provider_job_id = id }
+        end
+      end
     end
   end
 end
