@@ -213,6 +213,8 @@ def check_worker(shop: Shop) -> None:
     wait("the cron entry runs its class", lambda: shop.runs("digest"))
     shop.test("QUEUE=counting bin/rails runner jobs_test.rb")
     shop.test("bin/rails runner application_test.rb")
+    tests = 'Dir["/tmp/waxwing/clients/ruby/test/rails/*_test.rb"].each { require _1 }'
+    shop.test(f"bin/rails runner '{tests}'")
     job = shop.files / "app/jobs/digest_job.rb"
     job.write_text(job.read_text().replace('"digest"', '"edited"'))
     wait("the worker reloads an edited job", lambda: shop.runs("edited"))
