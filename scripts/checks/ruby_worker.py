@@ -235,6 +235,7 @@ def sigterm_hands_jobs_back(site: Site) -> None:
         for job in others:
             expect(f"job {job} is back", site.show(job)["status"] == "ready")
             site.wait_status(job, "ready")
+        expect("the log explains the wait", f"have {grace} s" in site.log())
         expect("no job starts after the signal", not site.events("late"))
         site.cancel()
 
@@ -244,10 +245,12 @@ def locked_result_is_sent_again(site: Site) -> None:
         job = site.start("hold", "a")
         lock = f"SELECT FROM waxwing.jobs WHERE id = {job} FOR UPDATE"
         with ThreadPoolExecutor() as pool:
-            pool.submit(site.database.sql, f"{lock}; SELECT pg_sleep(1.5)")
-            sleeps = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-            wait("the row is locked", lambda: site.database.sql(sleeps))
+            pool.submit(site.database.sql, f"{lock}; SELECT pg_sleep({PATIENCE_S})")
+            sleeper = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+            wait("the row is locked", lambda: site.database.sql(f"SELECT pid {sleeper}"))
             site.release("a")
+            site.wait_event("again", "again")
+            site.database.sql(f"SELECT pg_cancel_backend(pid) {sleeper}")
         site.wait_status(job, "done")
 
 
@@ -293,7 +296,9 @@ CASES: list[Callable[[Site], None]] = [
 def check_worker(ruby: str, app: str, nodes: list[Node], database: Postgres) -> None:
     """Runs the cases whose names contain the variable CASE."""
     failures = []
-    for case in (it for it in CASES if os.environ.get("CASE", "") in it.__name__):
+    cases = [it for it in CASES if os.environ.get("CASE", "") in it.__name__]
+    expect("CASE names a case", cases)
+    for case in cases:
         with tempfile.TemporaryDirectory() as folder:
             site, began = Site(ruby, app, nodes, database, Path(folder)), time.monotonic()
             (site.folder / "events").touch()

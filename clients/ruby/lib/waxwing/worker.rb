@@ -111,7 +111,7 @@ module Waxwing
       @pool.add(@tickets.receive)
       stop if (@tickets.refusal || Waxwing.stopping?) && !stopping?
       @tickets.stop_taking if stopping?
-      @stop_at = [@stop_at, Clock.now].min if stopping? && @tickets.empty?
+      @stop_at = [@stop_at, Clock.now - RETURN_SECONDS].min if stopping? && @tickets.empty?
       @pool.tend(@stop_at)
       @tickets.request(@pool.room)
     end

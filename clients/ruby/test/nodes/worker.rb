@@ -46,6 +46,16 @@ class Answers < Waxwing::Routes
   end
 end
 
+# Notes that a node has asked for a result again.
+class Client < Waxwing::Http
+  def work(...)
+    super.tap do |answer|
+      note(Waxwing::Call.new(payload: { "name" => "again" }), "again") if answer["again"].any?
+    end
+  end
+end
+
+Waxwing.client = Client.new
 routes = Answers.new
 JOBS.each do |kind, job|
   routes.job("work", kind) do |call|

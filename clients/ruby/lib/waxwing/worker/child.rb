@@ -26,7 +26,7 @@ module Waxwing
         @to_io, socket = UNIXSocket.pair.each(&:binmode)
         lifeline, @lifeline = IO.pipe
         @pid = fork do
-          Process.setpgid(0, 0)
+          Process.setsid # A terminal would suspend a background group that reads from it.
           [self, *siblings].each(&:close)
           die_with(lifeline) if HAS_SIGNAL_PIPES
           yield socket

@@ -9,8 +9,13 @@ module Waxwing
     # Invariant: the end of a child uses an attempt only of the job that has caused it. If that job
     # is unknown, each runs again in a child of its own, with the same ticket.
     class Pool
-      # Results that follow each other this closely share a request, for up to 10 such pauses.
-      GATHER_SECONDS = 0.0005
+      # A result waits for those of jobs up to this age, so that they share a request.
+      YOUNG_SECONDS = 0.05
+      # It waits in steps of this length, until three in a row bring no result.
+      GATHER_SECONDS = 0.001
+      REASONS = { lost: "was cancelled, or has lost its ticket",
+                  timeout: "has passed the worker's timeout",
+                  shutdown: "returns to its queue, because the grace period is over" }.freeze
 
       def initialize(routes, threads:, processes:, grace:, timeout:, log:)
         @routes = routes
@@ -35,11 +40,7 @@ module Waxwing
                                        living.size < @children.size ? 0.005 : CHECK_SECONDS)
         writable&.each(&:flush)
         @woken.read_nonblock(64) if readable&.delete(@woken)
-        return unless readable&.count(&:read)&.positive?
-
-        10.times do
-          break if running.zero? || (sleep(GATHER_SECONDS) && living.count(&:read).zero?)
-        end
+        gather(living) if readable&.count(&:read)&.positive?
       end
 
       def add(jobs) = @waiting.concat(jobs)
@@ -54,8 +55,7 @@ module Waxwing
       # `stop_at` is the end of the grace period.
       def tend(stop_at)
         now = Clock.now
-        @children.each { _1.tell(:shutdown) } if stop_at < NEVER && !@is_stopping
-        @is_stopping = stop_at < NEVER
+        shut_down(stop_at - now) if stop_at < NEVER && !@is_stopping
         if now > @check_at || @children.any?(&:ended?)
           @check_at = now + CHECK_SECONDS
           @children.dup.each { check(_1, now, stop_at) }
@@ -83,6 +83,25 @@ module Waxwing
       private
 
       def running = @children.sum { _1.jobs.size }
+
+      def shut_down(seconds)
+        @is_stopping = true
+        @children.each { _1.tell(:shutdown) }
+        return if running.zero?
+
+        @log.call("the worker stops, and its running jobs (#{running}) have #{seconds.round} s; " \
+                  "a second signal hands them back now")
+      end
+
+      def gather(children)
+        misses = 0
+        while misses < 3 && young_jobs?(Clock.now - YOUNG_SECONDS)
+          sleep(GATHER_SECONDS)
+          misses = children.count(&:read).zero? ? misses + 1 : 0
+        end
+      end
+
+      def young_jobs?(since) = @children.any? { |it| it.jobs.values.any? { _1.started_at > since } }
 
       def start(threads)
         return if Clock.now < @fork_at
@@ -126,7 +145,7 @@ module Waxwing
         return bury(child, status, now) if status
 
         child.jobs.each_value { check_job(child, _1, now, stop_at) }
-        if child.jobs.empty? && !child.open?
+        if child.jobs.empty? && (child.retires || child.alone)
           child.tell(:exit) unless child.exit_by
           child.kill if now > (child.exit_by ||= now + RETURN_SECONDS)
         elsif child.ended?
@@ -141,13 +160,17 @@ module Waxwing
         job.reason ||= :shutdown if now > stop_at
         return if !job.reason || job.interrupted
 
-        child.tell(:stop, job.ticket, job.reason) unless job.interrupt_at
-        job.interrupt_at ||= [now + RETURN_SECONDS, stop_at].min
+        unless job.interrupt_at
+          @log.call("#{job} #{REASONS.fetch(job.reason)}")
+          child.tell(:stop, job.ticket, job.reason)
+          job.interrupt_at = [now + RETURN_SECONDS, stop_at].min
+        end
         return if now < job.interrupt_at
 
         # An interrupt can leave a lock or a connection in a bad state, so the child is replaced.
         job.interrupted = child.retires = true
         child.tell(:interrupt, job.ticket)
+        @log.call("#{job} is interrupted, and process #{child.pid} gets no more jobs")
       end
 
       # The neighbours of a stuck job may finish, unless it holds Ruby's lock and they can't run.

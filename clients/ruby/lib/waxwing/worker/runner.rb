@@ -98,13 +98,18 @@ module Waxwing
           answer == DONE
         raise TypeError, "the answer is a #{answer.class}; return a Hash" unless answer.is_a?(Hash)
 
-        @log.call("#{job} has failed: #{answer[:error]}") if answer[:error]
+        log_failure(job, answer) if answer[:error]
         job.answer(answer)
       rescue Stopped
         job.give_up
       rescue Exception => e # rubocop:disable Lint/RescueException -- `exit` must not end the child.
-        @log.call("#{job} has failed: #{e.class}")
-        job.answer(Jobs.failure("error", e))
+        job.answer(Jobs.failure("error", e).tap { log_failure(job, _1) })
+      end
+
+      def log_failure(job, answer)
+        is_final = answer[:status].to_s == "failed"
+        outcome = is_final ? "has failed" : "has an error in attempt #{job.row['attempt']}"
+        @log.call("#{job} #{outcome}: #{answer[:error]}")
       end
 
       def call(row)
