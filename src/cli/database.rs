@@ -312,6 +312,7 @@ fn app_calls(apps: Option<&Apps>) -> Vec<Call> {
             app.default_namespace.clone().unwrap_or_default().to_string(),
             json!(app.queues).to_string(),
             json!(app.crons).to_string(),
+            app.pull_jobs.to_string(),
         ],
     });
     default.into_iter().chain(each).collect()

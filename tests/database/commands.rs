@@ -114,6 +114,64 @@ async fn migration_applies_the_file_until_removed() {
 }
 
 #[tokio::test]
+async fn pull_jobs_covers_old_new_and_listed_queues() {
+    let postgres = Postgres::start().await;
+    let (folder, sql) = (Folder::of(&postgres), postgres.connect().await);
+    let migrate = |pull_jobs: bool| {
+        let app = APP.replacen("\n\n", &format!("\npull_jobs = {pull_jobs}\n"), 1);
+        folder
+            .write("waxwing.app.toml", &format!("{app}[[app.queue]]\nname = 'push'\npull = false"));
+        folder.run("database migrate", 0);
+    };
+    let pulled = "SELECT concat(n, '/', q) FROM unnest('{shop,team-7,blog}'::text[]) n, \
+                  unnest('{old,new,mail,push,_state:a}'::text[]) q \
+                  WHERE NOT waxwing._is_dispatched(n, q) ORDER BY 1";
+    migrate(false);
+    folder.run("queue set old --attempts 3 -n team-7", 0);
+    migrate(true);
+    let expected = "shop/mail shop/new shop/old team-7/mail team-7/new team-7/old";
+    assert_eq!(sql.column(pulled).await.join(" "), expected);
+    folder.run("job add new welcome -n team-7", 0);
+    assert_eq!(sql.text("SELECT kind FROM waxwing.take('new', 1, 'team-7')").await, "welcome");
+    sql.run("UPDATE waxwing.pulled SET app = 'former-name'").await;
+    migrate(false);
+    assert_eq!(sql.column(pulled).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn list_keeps_its_order_and_group_limits() {
+    let postgres = Postgres::start().await;
+    let sql = postgres.connect().await;
+    sql.run(r#"SELECT waxwing.queue_set('default', 'q', '{"pull": true}')"#).await;
+    let enqueue = |jobs: Value| format!("SELECT waxwing.enqueue_all('{jobs}')");
+    let job = |group: &str, limit: Value| -> Value {
+        json!({ "queue": "q", "kind": "k", "group": group, "group_limit": limit })
+    };
+    let take = "SELECT grp FROM waxwing.take('q', 10) ORDER BY grp";
+
+    // A backlog of one group is the case in which takes use a bookmark.
+    sql.run(&enqueue(json!(vec![job("a", json!(5)); 20]))).await;
+    for _ in 0..3 {
+        assert_eq!(sql.column(take).await.concat(), "aaaaa");
+        assert_eq!(sql.column(take).await, [""; 0]);
+        sql.run("SELECT waxwing.finish(id, ticket) FROM waxwing.jobs WHERE status = 'running'")
+            .await;
+    }
+    let [one, free] = [job("b", json!(1)), job("c", Value::Null)];
+    sql.run(&enqueue(json!([one, one, free, free]))).await;
+    assert_eq!(sql.column(take).await.concat(), "aaaaabcc");
+
+    let (plain, once) =
+        (json!({ "queue": "q", "kind": "k" }), json!({ "queue": "r", "kind": "k", "once": "x" }));
+    assert_eq!(sql.text(&enqueue(json!([plain, plain]))).await, "{25,26}");
+    assert_eq!(sql.text(&enqueue(json!([once, plain, once]))).await, "{27,28,27}");
+    assert_eq!(sql.text(&enqueue(json!([]))).await, "{}");
+    for jobs in [json!({}), json!([job("a", json!(0))]), json!([job("", json!(1))]), json!([{}])] {
+        assert!(sql.error(&enqueue(jobs.clone())).await.contains("WX400"), "{jobs}");
+    }
+}
+
+#[tokio::test]
 async fn commands_manage_queues_jobs_and_cron() {
     let postgres = Postgres::start().await;
     let folder = Folder::of(&postgres);

@@ -65,7 +65,9 @@ async fn role_reaches_only_its_namespaces() {
         "my_shop"
     );
 
-    for call in ["enqueue_batch('[]'", "add_to_batch(1, '[]'", "progress(1, '1'"] {
+    for call in
+        ["enqueue_all('[]'", "enqueue_batch('[]'", "add_to_batch(1, '[]'", "progress(1, '1'"]
+    {
         let error = shop.error(&format!("SELECT waxwing.{call}, namespace => 'blog')")).await;
         assert_contains(error, &["WX403"]);
     }
@@ -90,8 +92,8 @@ async fn role_reaches_only_its_namespaces() {
                      AND has_function_privilege(oid, 'EXECUTE') ORDER BY proname";
     assert_eq!(
         shop.column(functions).await.join(" "),
-        "add_to_batch changed delete_roles delete_watches enqueue enqueue_batch extend finish \
-         progress publish read_change read_row realtime_send row_changed send store_roles \
+        "add_to_batch changed delete_roles delete_watches enqueue enqueue_all enqueue_batch extend \
+         finish progress publish read_change read_row realtime_send row_changed send store_roles \
          store_watch take unwatch watch"
     );
     let tables = "SELECT relname FROM pg_class WHERE relnamespace = 'waxwing'::regnamespace \

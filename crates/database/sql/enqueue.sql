@@ -10,7 +10,8 @@ BEGIN
   INSERT INTO waxwing.jobs (namespace, queue, grp, status, priority, due, kind, payload, key)
   VALUES (in_namespace, in_queue, in_group, state, rank, starts, of_kind, data, with_key)
   ON CONFLICT (namespace, queue, grp, key) WHERE key IS NOT NULL DO UPDATE
-  SET status = state, priority = rank, due = starts, kind = of_kind, payload = data, created = now()
+  SET status = state, priority = rank, due = starts, kind = of_kind, payload = data, created = now(),
+    group_limit = NULL
   RETURNING id INTO job;
   PERFORM waxwing._delete_trace(job);
 END $$;
@@ -207,6 +208,41 @@ BEGIN
     ON CONFLICT ON CONSTRAINT job_traces_pkey DO UPDATE SET traceparent = trace;
     PERFORM waxwing._wake('jobs');
   END IF;
+END $$;
+
+-- Returns the ids in the order of the list. Only here, a job can have a `group_limit` of its own.
+CREATE OR REPLACE FUNCTION waxwing.enqueue_all(jobs json, namespace text DEFAULT NULL)
+RETURNS bigint[] LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+  tenant text := waxwing._granted(namespace);
+  job json;
+  job_id bigint;
+  ids bigint[];
+BEGIN
+  IF json_typeof(jobs) IS DISTINCT FROM 'array' THEN
+    PERFORM waxwing._refuse(400, 'jobs is not a list',
+      'give a list such as [{"queue": "mail", "kind": "welcome"}]');
+  END IF;
+  PERFORM waxwing._check_zero(jobs::text), waxwing._warn_without_dispatcher();
+  ids := (waxwing._enqueue_list(tenant, NULL, jobs, with_budget => NULL)).ids;
+  IF ids IS NOT NULL THEN
+    RETURN ids;
+  END IF;
+  ids := '{}';
+  FOR job IN SELECT json_array_elements(jobs) LOOP
+    job_id := waxwing._enqueue_json(tenant, job->>'queue', job, '{queue,group_limit}');
+    ids := ids || job_id;
+    CONTINUE WHEN job->>'group_limit' IS NULL;
+    IF job->>'group_limit' !~ '^([1-9]\d{0,3}|10000)$' OR coalesce(job->>'group', '') = '' THEN
+      PERFORM waxwing._refuse(400, format('group_limit is %L', left(job->>'group_limit', 40)),
+        'use a number from 1 to 10000, and give the job a group');
+    END IF;
+    -- With a known `once`, the id is that of an older job.
+    IF job->>'once' IS NULL OR job_id = currval('waxwing.jobs_id_seq') THEN
+      UPDATE waxwing.jobs SET group_limit = (job->>'group_limit')::smallint WHERE id = job_id;
+    END IF;
+  END LOOP;
+  RETURN ids;
 END $$;
 
 ALTER TABLE waxwing.crons

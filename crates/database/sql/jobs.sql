@@ -7,7 +7,7 @@
 -- - No statement reads the complete backlog of a queue, except to pass over kinds that a worker
 --   lacks. `kinds` is NULL for a worker that takes all.
 
--- The queue's row, or else its template. All members are NULL without both.
+-- The queue's row, or else its template. Without both, only `pull` and `paused` can have a value.
 CREATE OR REPLACE FUNCTION waxwing._settings(in_namespace text, queue text)
 RETURNS waxwing.queues LANGUAGE plpgsql STABLE AS $$
 DECLARE
@@ -18,6 +18,12 @@ BEGIN
     SELECT * INTO q FROM waxwing.queues
     WHERE name = queue AND namespace LIKE '%*%' AND waxwing._matches(in_namespace, namespace)
     ORDER BY length(namespace) DESC LIMIT 1;
+  END IF;
+  IF NOT FOUND AND NOT waxwing._is_state(queue)
+    AND EXISTS (SELECT FROM waxwing.pulled WHERE waxwing._matches(in_namespace, namespace))
+  THEN
+    q.pull := true;
+    q.paused := false;
   END IF;
   RETURN q;
 END $$;
@@ -46,8 +52,10 @@ BEGIN
       pull
     FROM waxwing._settings(in_namespace, queue) WHERE name IS NOT NULL
     ON CONFLICT DO NOTHING;
-    INSERT INTO waxwing.queues (namespace, name, attempts)
-    VALUES (in_namespace, queue, waxwing._attempts(queue)) ON CONFLICT DO NOTHING;
+    INSERT INTO waxwing.queues (namespace, name, attempts, pull)
+    VALUES (in_namespace, queue, waxwing._attempts(queue),
+      (waxwing._settings(in_namespace, queue)).pull IS TRUE)
+    ON CONFLICT DO NOTHING;
   END LOOP;
 END $$;
 
@@ -63,24 +71,28 @@ DECLARE
   first text COLLATE "C";
   following text COLLATE "C";
   laps integer := 0;
+  own_limit integer;
   room integer;
 BEGIN
   groups := '{}';
   WHILE cardinality(groups) < free LOOP
-    SELECT grp INTO following FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+    SELECT grp, group_limit INTO following, own_limit FROM waxwing.jobs
+    WHERE namespace = q.namespace AND queue = q.name
       AND status = 'ready' AND grp > current AND coalesce(kind = ANY (kinds), true)
-    ORDER BY grp LIMIT 1;
+    ORDER BY grp, priority, turn LIMIT 1;
     IF NOT FOUND THEN
-      SELECT grp INTO following FROM waxwing.jobs WHERE namespace = q.namespace AND queue = q.name
+      SELECT grp, group_limit INTO following, own_limit FROM waxwing.jobs
+      WHERE namespace = q.namespace AND queue = q.name
         AND status = 'ready' AND grp < coalesce(first, current || ' ')
         AND coalesce(kind = ANY (kinds), true)
-      ORDER BY grp LIMIT 1;
+      ORDER BY grp, priority, turn LIMIT 1;
     END IF;
     laps := laps + (first IS NOT NULL AND following <= current)::integer;
     EXIT WHEN following IS NULL OR laps > 1 OR laps = 1 AND following >= first;
     current := following;
     first := coalesce(first, current);
-    room := coalesce(q.group_limit - coalesce((running->>current)::integer, 0), free);
+    room := coalesce(
+      least(q.group_limit, own_limit) - coalesce((running->>current)::integer, 0), free);
     CONTINUE WHEN room <= 0 OR current = ANY (skipped);
     groups := groups || current;
     rooms := rooms || room;
@@ -164,10 +176,14 @@ BEGIN
       EXIT WHEN chosen.groups = '{}';
       ids := waxwing._lock_jobs(
         q, chosen.groups, chosen.rooms, free / cardinality(chosen.groups), kinds);
-      -- With a bookmark, such searches take a fiftieth of the time.
+      -- With a bookmark, such searches take a fiftieth of the time. It knows no job's own limit.
       mark.until := CASE WHEN cardinality(chosen.groups) = 1
         AND cardinality(ids) = least(free, chosen.rooms[1]) AND cardinality(ids) >= 4
         THEN mark.since + least((clock_timestamp() - mark.since) * 50, '10 s') END;
+      IF mark.until IS NOT NULL THEN
+        SELECT mark.until INTO mark.until FROM waxwing.jobs
+        WHERE id = ids[1] AND group_limit IS NULL;
+      END IF;
     END IF;
     RETURN QUERY WITH started AS (
       UPDATE waxwing.jobs j

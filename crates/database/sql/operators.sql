@@ -290,10 +290,33 @@ BEGIN
   RETURN '{}';
 END $$;
 
+-- Makes the app's queues pull queues, except those of the file, or undoes that. The namespaces may
+-- have belonged to an app with another name.
+CREATE OR REPLACE FUNCTION waxwing._pull_jobs(
+  of_app text, patterns text[], is_on boolean, listed text[]
+) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  changed text[];
+BEGIN
+  WITH earlier AS (
+    DELETE FROM waxwing.pulled WHERE app = of_app OR namespace = ANY (patterns) RETURNING namespace)
+  SELECT array(TABLE earlier) || CASE WHEN is_on THEN patterns END INTO changed;
+  INSERT INTO waxwing.pulled SELECT of_app, unnest(patterns) WHERE is_on ON CONFLICT DO NOTHING;
+  UPDATE waxwing.queues q SET pull = NOT pull
+  WHERE name <> ALL (listed) AND NOT waxwing._is_state(name)
+    AND EXISTS (SELECT FROM unnest(changed) p WHERE waxwing._matches(q.namespace, p))
+    AND pull <> EXISTS (
+      SELECT FROM waxwing.pulled p WHERE waxwing._matches(q.namespace, p.namespace));
+  PERFORM waxwing._wake('jobs') WHERE FOUND;
+END $$;
+
+DROP FUNCTION IF EXISTS waxwing.apply_app(text, text, text, text, text);
+
 -- Applies an app of the application's file. A listed queue gets the defaults for the settings
 -- that it leaves out, and stays paused. Cron entries that have left the file are deleted.
 CREATE OR REPLACE FUNCTION waxwing.apply_app(
-  of_app text, namespaces text, default_namespace text, queues text, crons text
+  of_app text, namespaces text, default_namespace text, queues text, crons text,
+  pull_jobs text DEFAULT 'false'
 ) RETURNS json LANGUAGE plpgsql AS $$
 DECLARE
   entry json;
@@ -302,6 +325,8 @@ BEGIN
   UPDATE waxwing.meta SET app_namespaces = array(SELECT json_array_elements_text(namespaces::json))
   WHERE EXISTS (SELECT FROM json_array_elements_text(namespaces::json) n
     WHERE waxwing._matches(meta.namespace, n));
+  PERFORM waxwing._pull_jobs(of_app, array(SELECT json_array_elements_text(namespaces::json)),
+    pull_jobs::boolean, array(SELECT json_array_elements(queues::json)->>'name'));
   PERFORM waxwing.queue_set(n, q->>'name', ('{"concurrency": null, "group_limit": null,
     "rate": null, "timeout": null, "attempts": null, "calls": null, "pull": null}' || q)::text)
   FROM json_array_elements_text(namespaces::json) n, jsonb_array_elements(queues::jsonb) q;
@@ -368,7 +393,8 @@ BEGIN
     'waxwing.extend, waxwing.finish, waxwing.watch, waxwing.unwatch, waxwing.store_watch, '
     'waxwing.delete_watches, waxwing.read_change, waxwing.changed, waxwing.send, '
     'waxwing.store_roles, waxwing.delete_roles, waxwing.read_row, waxwing.row_changed, '
-    'waxwing.realtime_send, waxwing.enqueue_batch, waxwing.add_to_batch, waxwing.progress TO %I',
+    'waxwing.realtime_send, waxwing.enqueue_batch, waxwing.add_to_batch, waxwing.progress, '
+    'waxwing.enqueue_all TO %I',
     grantee);
   PERFORM waxwing._audit(NULL, 'allow',
     json_build_object('role', grantee, 'namespaces', patterns::json));

@@ -124,6 +124,9 @@ UPDATE waxwing.queues q SET pauses = ARRAY[(
 WHERE paused AND pauses = '{}';
 CREATE INDEX IF NOT EXISTS queues_templates ON waxwing.queues (name) WHERE namespace LIKE '%*%';
 
+-- The namespaces and templates of the apps with `pull_jobs`. Their new queues are pull queues.
+CREATE TABLE IF NOT EXISTS waxwing.pulled (app text, namespace text, PRIMARY KEY (app, namespace));
+
 CREATE SEQUENCE IF NOT EXISTS waxwing.turns;
 
 -- | status       | due                           |
@@ -171,6 +174,8 @@ CREATE UNIQUE INDEX IF NOT EXISTS jobs_once ON waxwing.jobs (namespace, queue, g
 -- Other jobs use `budget` as a mark, and `reply` for their start; see progress.sql and records.sql.
 ALTER TABLE waxwing.jobs ADD IF NOT EXISTS budget integer, ADD IF NOT EXISTS reply_to text,
   ADD IF NOT EXISTS expires timestamptz, ADD IF NOT EXISTS reply json;
+-- The most jobs of its group that run in its queue, while this job is the group's next one.
+ALTER TABLE waxwing.jobs ADD IF NOT EXISTS group_limit smallint;
 -- A query with `status || ''` can use no other index of the status, whatever the statistics are.
 CREATE INDEX IF NOT EXISTS jobs_held ON waxwing.jobs (namespace, grp) WHERE status || '' = 'held';
 CREATE INDEX IF NOT EXISTS jobs_expiring ON waxwing.jobs (expires) WHERE expires IS NOT NULL;

@@ -67,6 +67,8 @@ pub struct App {
     pub handler: Option<String>,
     /// The most jobs that run at `handler` at a time, in all queues and namespaces.
     pub pushed_jobs: Option<usize>,
+    /// Whether workers take the jobs of all queues that don't set `pull`.
+    pub pull_jobs: bool,
     /// Its entries in the list that apps share.
     pub origins: Vec<AllowedOrigin>,
     /// The only pages that may use its namespaces. `None` if the shared list applies.
@@ -101,6 +103,8 @@ struct RawApp {
     namespaces: Option<Spanned<Vec<String>>>,
     handler: Option<Spanned<String>>,
     pushed_jobs: Option<Spanned<usize>>,
+    #[serde(default)]
+    pull_jobs: bool,
     #[serde(default)]
     origins: Vec<Spanned<String>>,
     own_origins: Option<Spanned<Vec<Spanned<String>>>>,
@@ -225,6 +229,7 @@ impl Reader<'_> {
             default_namespace: None,
             handler,
             pushed_jobs,
+            pull_jobs: raw.pull_jobs,
             origins: self.origins(&raw.origins),
             own_origins: raw.own_origins.map(|own| self.origins(own.get_ref())),
             numbers: numbers.unwrap_or_else(|| vec![1]),

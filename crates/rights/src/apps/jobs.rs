@@ -81,7 +81,7 @@ impl Reader<'_> {
             timeout: raw.timeout.and_then(|it| self.check(&it, timeout(it.get_ref()))),
             attempts: self.count("attempts", raw.attempts, 1_000),
             calls: self.count("calls", raw.calls, 100),
-            pull: raw.pull,
+            pull: raw.pull.or(app.pull_jobs.then_some(true)),
         });
     }
 
