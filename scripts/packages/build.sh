@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Builds the packages for people without Rust. The server is a Python wheel, an npm package, a Debian
-# package, a container image and a Helm chart, all from the same program. The clients for Python and
-# Node.js are packages of their own.
+# package, a container image and a Helm chart, all from the same program. The clients for Python,
+# Node.js and Ruby are packages of their own.
 #
 #   scripts/packages/build.sh DIR PROGRAM...      one program for each processor
 #
 #   PYTHON=path        a Python with hatchling; without it, the script installs hatchling
 #
-# `cargo xtask package` builds the programs and runs this script. Needs Python, npm, dpkg-deb and
+# `cargo xtask package` builds the programs and runs this script. Needs Python, npm, Ruby, dpkg-deb and
 # buildah.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -143,6 +143,7 @@ chart() {
 
 clients() {
     (cd clients/python && "$python" -m hatchling build --target wheel --directory "$out")
+    gem build -C clients/ruby waxwing-client.gemspec --output "$out/waxwing-client-$version.gem"
     cd clients/typescript
     [ -d node_modules ] || npm ci --silent --no-audit --no-fund --ignore-scripts
     npm pack --silent --pack-destination "$out"

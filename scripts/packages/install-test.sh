@@ -10,7 +10,7 @@
 #   PYTHON=path      for the Helm chart: a Python with PyYAML and helm-python-sdk
 #   REQUIRE=1        fail if a test can't run
 #
-# Needs Python and npm, which download the dependencies of the clients. The test of the Debian package
+# Needs Ruby, and Python and npm, which download the dependencies of the clients. The test of the Debian package
 # needs root, and that of the container image also umoci and runc. The script reports tests that can't
 # run.
 set -euo pipefail
@@ -107,6 +107,15 @@ node_client() {
 clients=("$packages"/waxwing-client-*.tgz)
 package "${clients[@]}"
 check "Node.js client" node_client "${clients[0]}"
+
+ruby_client() {
+    export GEM_HOME=$PWD/gems
+    gem install --local "$1"
+    [ "waxwing $(ruby -r waxwing -e 'print Waxwing::VERSION')" = "$(venv/bin/waxwing --version)" ]
+}
+clients=("$packages"/waxwing-client-*.gem)
+package "${clients[@]}"
+check "Ruby client" ruby_client "${clients[0]}"
 
 # Runs in a mount namespace of its own. `copy` shows the files of this machine, and changes to them
 # stay in memory.

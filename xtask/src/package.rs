@@ -8,7 +8,7 @@ use crate::shell::{Run as _, command, path_with, program, python, usage};
 use crate::workspace::{host, target};
 
 pub(crate) const HELP: &str = "\
-Builds the program of a release, and packages for pip, npm, Debian, Docker and Helm.
+Builds the program of a release, and packages for pip, npm, RubyGems, Debian, Docker and Helm.
 
 Usage: cargo xtask package [OPTION ...]
 
@@ -19,7 +19,7 @@ Usage: cargo xtask package [OPTION ...]
 
 The program runs on every Linux with glibc 2.17 or later. For another processor, first run
 `rustup target add TARGET`. The command installs Zig into target/release-tools, to link against that
-glibc. It needs Python, npm, dpkg-deb and buildah.
+glibc. It needs Python, npm, Ruby, dpkg-deb and buildah.
 ";
 
 /// The oldest version of glibc that Rust supports is 2.17.
