@@ -187,10 +187,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .when(When::Never)
         .lanes(ALL_LANES),
     check("ruby", "the gem, with Debian's Ruby and the current one", ruby),
-    check("rails", "the recipe for Rails in a new application", || {
-        python("scripts/checks/rails_recipe.py")
-    })
-    .if_changed(RAILS),
+    check("rails", "the recipe for Rails in a new application", rails).if_changed(RAILS),
     check("java", "the example in Java through a drain and a kill", java)
         .if_changed("scripts/checks/java_example.py examples/java/ docs/other-languages.md"),
     check("browsers", "phoenix.js, supabase-js, pages", browsers)
@@ -286,7 +283,7 @@ const WITH_LATEST: &[&str] = &["latest-program", "build", "pip", "npm"];
 const CONTRACT: &str =
     "scripts/checks/contract.py scripts/checks/client_contract/ clients/ crates/client/";
 const RAILS: &str = "scripts/checks/rails_recipe scripts/checks/frameworks/rails/ \
-    clients/ruby/lib/ docs/recipes/rails.md";
+    clients/ruby/lib/ clients/ruby/test/rails/ scripts/checks/debian13.py docs/recipes/rails.md";
 const TROUBLES: &str = "scripts/checks/client_contract/troubles.py \
     scripts/checks/client_contract/load.py scripts/checks/client_contract/ports.mjs";
 const DEPLOYMENT: &str = "scripts/checks/deploy-test.sh scripts/checks/deploy_generated.py \
@@ -366,6 +363,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/database_workers.py scripts/checks/clients/sentinel.py \
     scripts/checks/clients/sentinel_clients.py scripts/checks/clients/sentinel_servers.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py scripts/checks/sick_nodes.py \
+    scripts/checks/ruby_worker.py scripts/checks/debian13.py \
     scripts/checks/ruby_gem.py scripts/checks/rails_recipe.py scripts/checks/java_example.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
     scripts/checks/memory_floods.py scripts/checks/memory_site.py scripts/checks/memory_wire.py \
@@ -610,6 +608,12 @@ fn ruby() -> Result<()> {
     }
     script("clients/ruby/scripts/check.sh").args(env::split_paths(&rubies)).run()?;
     python_script("scripts/checks/ruby_gem.py").arg(node()).env("RUBIES", rubies).run()
+}
+
+fn rails() -> Result<()> {
+    // Runs without this step don't need this package.
+    apt::install(&[optional("test -x /usr/sbin/debootstrap", "debootstrap")])?;
+    python("scripts/checks/rails_recipe.py")
 }
 
 fn java() -> Result<()> {
