@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Follows docs/recipes/rails.md in a new application of Rails 7.2, with three nodes that use TLS.
 
-    scripts/checks/rails_recipe.py WAXWING      as root
+    scripts/checks/rails_recipe.py WAXWING [CHECK ..]
 
-The gem installs from a Git URL, and from its built file. A page in Chromium receives broadcasts,
-and catches up after a kill. Jobs follow their transaction and the rules of Active Job, in the
-worker and pushed. A long job runs once while Puma restarts and nodes are killed, and again after a
-kill of the worker. Rails' Redis adapter reaches a node. The machine's own Rails runs one job.
+recipe     The gem installs from a Git URL, and from its built file. A page in Chromium receives
+           broadcasts, and catches up after a kill. Jobs follow their transaction and the rules of
+           Active Job, in the worker and pushed. A long job runs once while Puma restarts and nodes
+           are killed, and again after a kill of the worker. Rails' Redis adapter reaches a node.
+           Needs root.
+own-rails  The worker runs a job with this machine's Rails, which is 6.1 in Debian 12.
 
 The application runs in Debian 13, which the first run installs in the build folder. The folder
 rails_recipe has the application's own files. With LONG_JOB_S=120, the long job takes this many
@@ -31,7 +33,7 @@ from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import debian13
-from cluster_checks import PATIENCE_S, NotRun, expect, main, run_script, wait
+from cluster_checks import PATIENCE_S, NotRun, expect, main, run_script, wait, write_private
 from nodes import ENVIRONMENT, Failed, Node, free_port, run, wait_until
 from postgres import Postgres, processes, temporary_postgres
 from ruby_gem import GEM, app_nodes
@@ -119,12 +121,12 @@ class Shop:
     def runner(self, code: str) -> str:
         return self.run(f"bin/rails runner {shlex.quote(code)}")
 
-    def test(self, command: str) -> None:
-        """Runs Minitest, which also succeeds without a test."""
+    def test(self, command: str, skips: int = 0) -> None:
+        """Runs Minitest, which also succeeds if it has no test, or skips all."""
         printed = self.run(command)
-        summary = re.search(r"^[1-9]\d* runs, .* 0 failures, 0 errors.*", printed, re.M)
-        if not summary:
-            raise Failed(f"no test ran in {command}:\n{printed}")
+        summary = re.search(r"^[1-9]\d* runs, .* 0 failures, 0 errors, (\d+) skips", printed, re.M)
+        if not summary or int(summary[1]) > skips:
+            raise Failed(f"tests are missing or skipped in {command}:\n{printed}")
         print(f"{command}: {summary[0]}", flush=True)
 
     def insert(self, file: str, after: str, text: str) -> None:
@@ -214,7 +216,8 @@ def check_worker(shop: Shop) -> None:
     shop.test("QUEUE=counting bin/rails runner jobs_test.rb")
     shop.test("bin/rails runner application_test.rb")
     tests = 'Dir["/tmp/waxwing/clients/ruby/test/rails/*_test.rb"].each { require _1 }'
-    shop.test(f"bin/rails runner '{tests}'")
+    sources = "".join(it.read_text() for it in GEM.glob("test/rails/*_test.rb"))
+    shop.test(f"bin/rails runner '{tests}'", skips=len(re.findall(r"needs_rails\W+8", sources)))
     job = shop.files / "app/jobs/digest_job.rb"
     job.write_text(job.read_text().replace('"digest"', '"edited"'))
     wait("the worker reloads an edited job", lambda: shop.runs("edited"))
@@ -319,25 +322,21 @@ def check_redis_adapter(shop: Shop, node: Node) -> None:
     shop.test("bin/rails runner redis_test.rb")
 
 
-def check_own_rails(shop: Shop) -> None:
-    """Debian 12 has Rails 6.1."""
-    probe = "ruby -r logger -r rails -r active_record -r active_job -r pg -r rake -e ''"
-    if subprocess.run(probe, shell=True, capture_output=True).returncode != 0:
-        print("this machine has no Rails of its own")
-        return
-    variables = {name: shop.variables[name] for name in ("DATABASE_URL", "WAXWING_APP")}
-    command = ["ruby", "-I", str(GEM / "lib"), str(HERE / "rails_recipe/one_file.rb")]
-    print(run_script(shlex.join(command), shop.folder, variables).splitlines()[-1])
+@contextmanager
+def nodes_with_jobs(
+    program: Path, folder: Path, database: Postgres, url: str = ""
+) -> Iterator[tuple[list[Node], str]]:
+    """Migrates the database, and starts nodes for the folder's waxwing.app.toml."""
+    app_file = (folder / "waxwing.app.toml").read_text().replace("${APP_URL}", url)
+    run(program, "database", "migrate", "--database", database.url, cwd=folder)
+    write_private(url_file := folder / "database-url", database.url)
+    with app_nodes(program, app_file, "--database-url-file", url_file) as started:
+        yield started
 
 
 def check_application(program: Path, shop: Shop) -> None:
     create(program, shop)
-    app_file = (shop.files / "waxwing.app.toml").read_text().replace("${APP_URL}", shop.url)
-    run(program, "database", "migrate", "--database", shop.database.url, cwd=shop.files)
-    url_file = shop.folder / "database-url"
-    url_file.write_text(shop.database.url)
-    url_file.chmod(0o600)
-    with app_nodes(program, app_file, "--database-url-file", url_file) as (nodes, app):
+    with nodes_with_jobs(program, shop.files, shop.database, shop.url) as (nodes, app):
         shop.variables["WAXWING_APP"] = app
         shop.run("bin/rails db:schema:load")
         with shop.puma():
@@ -348,7 +347,6 @@ def check_application(program: Path, shop: Shop) -> None:
         check_long_jobs(shop, nodes)
         check_built_gem(shop)
         check_redis_adapter(shop, nodes[0])
-        check_own_rails(shop)
 
 
 def recipe(program: Path) -> None:
@@ -359,5 +357,17 @@ def recipe(program: Path) -> None:
         check_application(program, Shop(Path(folder), database))
 
 
+def own_rails(program: Path) -> None:
+    if subprocess.run("ruby -r logger -r rails -e ''", shell=True, capture_output=True).returncode:
+        raise NotRun("needs Rails")
+    with tempfile.TemporaryDirectory() as name, temporary_postgres(fsync="off") as database:
+        folder = Path(name)
+        (folder / "waxwing.app.toml").write_text('[[app]]\nname = "shop"\npull_jobs = true\n')
+        with nodes_with_jobs(program, folder, database) as (_, app):
+            command = ["ruby", "-I", str(GEM / "lib"), str(HERE / "rails_recipe/one_file.rb")]
+            variables = {"DATABASE_URL": database.url, "WAXWING_APP": app}
+            print(run_script(shlex.join(command), folder, variables).splitlines()[-1])
+
+
 if __name__ == "__main__":
-    sys.exit(main({"recipe": recipe}, __doc__))
+    sys.exit(main({"recipe": recipe, "own-rails": own_rails}, __doc__))

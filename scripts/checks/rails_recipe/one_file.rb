@@ -20,13 +20,10 @@ OneFile.initialize!
 
 # Stops the worker that runs it.
 class StopJob < ActiveJob::Base
-  queue_as :one_file
-
   def perform(supervisor) = Process.kill("TERM", supervisor)
 end
 
 id = StopJob.perform_later(Process.pid).provider_job_id
-ENV["QUEUES"] = "one_file"
 Rake::Task["waxwing:work"].invoke
 status = ActiveRecord::Base.connection.select_value(<<~SQL, nil, [id])
   SELECT status FROM waxwing.jobs WHERE id = $1
