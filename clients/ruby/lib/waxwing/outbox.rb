@@ -10,7 +10,7 @@ module Waxwing
   module Outbox
     # The codes of errors by SQLSTATE.
     CODES = { "WX400" => "invalid", "WX403" => "forbidden", "WX413" => "payload_too_large",
-              "3F000" => "no_schema", "42883" => "no_schema" }.freeze
+              "3F000" => "no_schema", "42883" => "no_schema", "42501" => "forbidden" }.freeze
     private_constant :CODES
 
     class << self
@@ -113,8 +113,9 @@ module Waxwing
                            code:, hint: "run `waxwing dev --database URL` or `waxwing database " \
                                         "migrate`; in a test, use Waxwing::Fake")
         end
-        Error.new(result.error_field(PG::PG_DIAG_MESSAGE_PRIMARY),
-                  code:, hint: result.error_field(PG::PG_DIAG_MESSAGE_HINT).to_s)
+        hint = result.error_field(PG::PG_DIAG_MESSAGE_HINT)
+        hint ||= "run `waxwing database migrate --grant ROLE`" if code == "forbidden"
+        Error.new(result.error_field(PG::PG_DIAG_MESSAGE_PRIMARY), code:, hint: hint.to_s)
       end
 
       def check(connection)

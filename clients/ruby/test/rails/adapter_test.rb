@@ -202,6 +202,16 @@ class AdapterTest < Minitest::Test
     assert_match(/WARN.*no node of Waxwing.*database\.url/, log.string)
   end
 
+  def test_missing_grant_names_the_command
+    error = assert_raises(Waxwing::Error) do
+      ActiveRecord::Base.transaction do
+        sql("SET LOCAL ROLE pg_monitor")
+        TestJob.perform_later
+      end
+    end
+    assert_includes error.hint, "--grant"
+  end
+
   def test_fake_takes_all_options
     before = Waxwing.client
     Waxwing.client = fake = Waxwing::Fake.new
