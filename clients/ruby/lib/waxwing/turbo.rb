@@ -8,9 +8,11 @@ module Waxwing
   module Turbo
     # The helper for views.
     module Helper
-      # Like turbo_stream_from, for a stream with history. The page catches up after a reconnect.
+      # Like turbo_stream_from, with an event stream in place of a socket. An event stream would
+      # skip a check at connect, so an application with such a check gets the socket.
       def waxwing_stream_from(*streamables, **attributes)
         raise ArgumentError, "streamables can't be blank" if streamables.all?(&:blank?)
+        return turbo_stream_from(*streamables, **attributes) if Cable.checked?
 
         signed = ::Turbo::StreamsChannel.signed_stream_name(streamables)
         tag.turbo_stream_source(src: Turbo.events_url(signed), **attributes)
@@ -18,7 +20,9 @@ module Waxwing
     end
 
     class << self
-      def cable_url = "#{app.pages.first.sub('http', 'ws')}/cable/#{app_name}"
+      def cable_url
+        "#{app.pages.first.sub('http', 'ws')}/cable/#{app_name}#{'?classes=1' if Cable.classes?}"
+      end
 
       def events_url(signed_stream_name)
         return "http://fake.invalid/v1/events" if ::Rails.env.test? && !App.find
