@@ -37,7 +37,7 @@ BUGS = [
         "result without a ticket in single": (" AND ticket = result.ticket", ""),
         "result without a ticket in pulled": (" AND ticket = job_ticket", ""),
         "group passed over": ("last_group = served", "last_group = ''"),
-        "group limit exceeded": ("q.group_limit -", "1000 -"),
+        "group limit exceeded": ("least(q.group_limit, own_limit) -", "1000 -"),
         "rate exceeded": ("floor(q.tokens)", "1000"),
     },
     {
