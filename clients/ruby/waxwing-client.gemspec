@@ -9,5 +9,5 @@ Gem::Specification.new do |spec|
   spec.authors = ["The Waxwing authors"]
   spec.license = "Apache-2.0"
   spec.required_ruby_version = ">= 3.1"
-  spec.files = Dir["README.md", "lib/**/*.rb", "sig/**/*.rbs", base: __dir__]
+  spec.files = Dir["README.md", "lib/**/*.{rb,js}", "sig/**/*.rbs", base: __dir__]
 end

@@ -4,7 +4,8 @@ require_relative "pushed_jobs"
 require_relative "routes"
 
 module Waxwing
-  # A Rack application that answers the calls of nodes. In Rails, it also runs Active Job's jobs:
+  # A Rack application that answers the calls of nodes. In Rails, it also runs Active Job's jobs
+  # and Action Cable's classes:
   #
   #   mount Waxwing::Endpoint.new, at: "/waxwing"
   class Endpoint
@@ -12,12 +13,20 @@ module Waxwing
     PUSHED = PushedJobs.new
     private_constant :PUSHED
 
+    class << self
+      attr_writer :built
+
+      # Whether this process has an endpoint, wherever the application has mounted it.
+      def built? = @built || false
+    end
+
     attr_reader :routes
 
     # `routes` is a Routes, or anything else with `call`. `secret` replaces that of WAXWING_APP.
     def initialize(routes = Routes.new, secret: nil)
       @routes = routes
       @secret = secret
+      Endpoint.built = true
     end
 
     def call(env)
@@ -31,14 +40,17 @@ module Waxwing
       @secret ||= App.find!("the secret of the handler").handler_secret
       arrived = Process.clock_gettime(Process::CLOCK_MONOTONIC)
       body = read(env["rack.input"])
-      reply(*Handlers.respond(headers, body, secret: @secret) { answer(_1, arrived) })
+      cable = Cable::Batch.new(env) if defined?(Waxwing::Cable) && defined?(::ActionCable)
+      reply(*Handlers.respond(headers, body, secret: @secret) { answer(_1, arrived, cable) })
     end
 
     def inspect = "#<#{self.class}>"
 
     private
 
-    def answer(call, arrived)
+    def answer(call, arrived, cable)
+      return cable ? cable.answer(call.payload) : { status: "failed" } if call.type == "cable"
+
       call.type == "job" ? PUSHED.answer(call, arrived) { @routes.call(call) } : @routes.call(call)
     end
 

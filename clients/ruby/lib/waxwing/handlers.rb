@@ -77,9 +77,19 @@ module Waxwing
       end
 
       # Refuses a page, and lets a job wait for another attempt.
-      def foreign
+      def foreign(call)
         text = "this process serves only the tenant #{Tenant.only}"
-        refuse("other_tenant", text).merge(error: text)
+        return refuse("other_tenant", text).merge(error: text) unless call.type == "cable"
+
+        warn("waxwing: a socket of #{call.namespace} is refused: #{text}")
+        { status: "failed" }
+      end
+
+      # A call for Action Cable has members of its own, and its `data` is text.
+      def payload(row)
+        return row if row["type"] == "cable"
+
+        row.key?("data") ? row["data"].unpack1("m") : row["payload"]
       end
 
       def answer(row)
@@ -87,8 +97,8 @@ module Waxwing
         return if row["type"] == "probe"
 
         call = Call.new(**row.transform_keys(&:to_sym).slice(*Call.members))
-        call.payload = row["data"].unpack1("m") if row.key?("data")
-        return foreign if Tenant.only && call.namespace != Tenant.only
+        call.payload = payload(row)
+        return foreign(call) if Tenant.only && call.namespace != Tenant.only
 
         result = Tenant.with(call.namespace) { Trace.with(call.traceparent) { yield call } }
         return result if result.is_a?(Hash)

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require_relative "cable"
+require_relative "pages"
 require_relative "schema_dumps"
 require_relative "turbo"
 
@@ -28,23 +30,46 @@ module Waxwing
 
     initializer "waxwing.turbo" do |app|
       ActiveSupport.on_load(:action_view) { include Turbo::Helper }
-      file = app.root.join("config/cable.yml")
-      cable = (app.config_for(file) if file.exist? && file.read.include?("waxwing")) || {}
+      next unless config.respond_to?(:action_cable)
+
+      cable = cable_settings(app)
+      Cable::Setup.current = Cable::Setup.new(app, cable[:adapter] == "waxwing")
       next unless cable[:adapter] == "waxwing"
 
+      apply_cable_settings(cable)
+      Pages.install(app)
+      # Tasks such as assets:precompile run without the variable.
+      next ::Rails.logger.warn("waxwing: #{App::VARIABLE} is not set; #{App::COPY}") unless App.find
+
+      config.turbo.signed_stream_verifier_key ||= Turbo.secret if config.respond_to?(:turbo)
+    end
+
+    ::Rails::Application.prepend(Cable::Setup::AfterStart)
+
+    private
+
+    def cable_settings(app)
+      file = Pathname(app.paths["config/cable"]&.first || app.root.join("config/cable.yml"))
+      (config.action_cable.cable || (app.config_for(file) if file.exist?)).to_h.symbolize_keys
+    rescue StandardError => e
+      # A task may lack a variable of the file. Action Cable raises the error if it needs the file.
+      ::Rails.logger.warn("waxwing: can't read #{file}: #{e.message}")
+      {}
+    end
+
+    def apply_cable_settings(cable)
       if cable[:channel_prefix].present?
         reason = "pages receive no stream with a prefix; remove it from config/cable.yml"
         raise SettingError.new("channel_prefix", reason)
       end
-      unused = cable.keys - %i[adapter namespace channel_prefix]
-      ::Rails.logger.warn("waxwing: the gem ignores #{unused.join(', ')} of #{file}") if unused.any?
-      Tenant.only = cable[:namespace].presence&.then { Tenant.check(_1) }
-
-      # Tasks such as assets:precompile run without the variable.
-      next ::Rails.logger.warn("waxwing: #{App::VARIABLE} is not set; #{App::COPY}") unless App.find
-
-      config.action_cable.url ||= Turbo.cable_url
-      config.turbo.signed_stream_verifier_key ||= Turbo.secret if config.respond_to?(:turbo)
+      unused = (cable.keys - %i[adapter namespace channel_prefix]).join(", ")
+      ::Rails.logger.warn("waxwing: the gem ignores #{unused} of config/cable.yml") if unused != ""
+      if cable[:namespace].present?
+        Tenant.only = Tenant.check(cable[:namespace])
+      elsif cable.key?(:namespace) && Cable::Setup.tasks.grep(/\Aassets:/).empty?
+        reason = "it is empty in config/cable.yml; name the tenant, or remove the line"
+        raise SettingError.new("namespace", reason)
+      end
     end
   end
 end

@@ -3,6 +3,7 @@
 require "action_cable"
 require "securerandom"
 require "waxwing"
+require "waxwing/cable"
 
 module ActionCable
   module SubscriptionAdapter
@@ -13,11 +14,7 @@ module ActionCable
         ::Waxwing.client.publish(stream, payload, confirm: "cluster", once: SecureRandom.uuid)
       end
 
-      # Action Cable calls this in a pool of threads that would hide an exception.
-      def subscribe(stream, *)
-        logger.error("waxwing: a socket of Rails gets no broadcasts of #{stream.inspect}; add " \
-                     "action_cable_meta_tag to the layout, or use the adapter redis for channels")
-      end
+      def subscribe(*) = ::Waxwing::Cable.refuse("pubsub.subscribe", "use stream_from")
 
       def unsubscribe(*) = nil
 
