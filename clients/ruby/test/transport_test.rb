@@ -114,13 +114,15 @@ class TransportTest < Minitest::Test
   end
 
   def test_outage_ends_further_tries
-    down = server { [503, "No server is available"] }
-    waxwing = client(down)
-    assert_code("no_node") { waxwing.publish("a", "b") }
-    assert_operator down.heads.size, :>, 1
-    down.heads.clear
-    assert_code("no_node") { waxwing.publish("a", "b") }
-    assert_equal 1, down.heads.size
+    [nil, "key"].each do |once|
+      down = server { [503, "No server is available"] }
+      waxwing = client(down)
+      assert_code("no_node") { waxwing.publish("a", "b", once:) }
+      assert_operator down.heads.size, :>, 1
+      down.heads.clear
+      assert_code("no_node") { waxwing.publish("a", "b", once:) }
+      assert_equal 1, down.heads.size
+    end
   end
 
   def test_child_leaves_connection_to_its_parent

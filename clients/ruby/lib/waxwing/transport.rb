@@ -91,8 +91,10 @@ module Waxwing
     end
 
     # Tries a publish with keys on the nodes in turn, until it has a result or the time is up.
+    # During an outage, it makes one round, unless a node may have carried it out.
     def repeat(request)
       deadline = now + [@timeout, ONCE_SECONDS].min
+      is_outage = now < @outage_until
       failures = {}
       partial = unknown = nil
       loop do
@@ -111,8 +113,10 @@ module Waxwing
           (partial || unknown ? break : raise) unless e.code == "outcome_unknown"
           failures[address] = unknown = e
         end
+        break if is_outage && !partial && !unknown && failures.size == @addresses.size
         break unless wait_for_next_try(failures, deadline)
       end
+      @outage_until = now + OUTAGE_SECONDS if !partial && !unknown && temporary?(failures)
       partial && !unknown ? partial : raise(unknown || Faults.no_node(failures))
     end
 
