@@ -11,3 +11,8 @@ for ruby in "${@:-ruby}"; do
     "$ruby" --version
     "$ruby" -w -I lib -e 'Dir["./test/*_test.rb"].each { require _1 }'
 done
+if ruby -r logger -r rails -r action_cable -r active_record -r active_job -r sqlite3 -e ''; then
+    ruby -I lib -e 'Dir["./test/cable/*_test.rb"].each { require _1 }'
+else
+    echo "the classes of Action Cable: not run (install Rails and ruby-sqlite3)"
+fi

@@ -147,22 +147,24 @@ class CallsTest < Minitest::Test
 
   def test_broadcast_to_new_stream_becomes_a_frame
     send = ->(name) { "ActionCable.server.broadcast('#{name}', { to: '#{name}' })" }
-    assert_equal [{ "to" => "a" }], messages(subscribe("stream_from 'a'; #{send['a']}; #{send['b']}"))
+    answer = subscribe("stream_from 'a'; #{send['a']}; #{send['b']}")
+    assert_equal [{ "to" => "a" }], messages(answer)
     assert_empty messages(perform(send["a"]))
   end
 
   def test_rejected_channel_unsubscribes_at_once
     ["EVENTS << :left", "EVENTS << :left; raise"].each do |leave|
-      answer = subscribe("stream_from 'a'; stream_or_reject_for nil", channel: "LeavingChannel", leave:)
+      code = "stream_from 'a'; stream_or_reject_for nil"
+      answer = subscribe(code, channel: "LeavingChannel", leave:)
       assert_equal({ "status" => "rejected" }, answer)
     end
     assert_equal %i[left left], EVENTS
   end
 
   def test_variables_keep_their_values
-    values = "[nil, 1.5, Float::INFINITY, :a, 'ü', 255.chr, '<b>'.html_safe, Set[1], { 1 => [2] }," \
-             "Hash.new(0), { a: 1 }.with_indifferent_access, Time.at(1, 5, :nsec), 2.days," \
-             "Date.new(2020), ['Symbol', 'a'], current_user]"
+    values = "[nil, 1.5, Float::INFINITY, :a, 'ü', 255.chr, '<b>'.html_safe, Set[1], " \
+             "{ 1 => [2] }, Hash.new(0), { a: 1 }.with_indifferent_access, 2.days, " \
+             "Time.at(1, 5, :nsec), Date.new(2020), ['Symbol', 'a'], current_user]"
     subscribe("@values = #{values}; params[:more] = 1")
     assert_equal [true, true, 0, 1], value("[@values == #{values}, @values.map(&:class) == " \
                                            "#{values}.map(&:class), @values[9][:a], params[:more]]")
@@ -198,6 +200,11 @@ class CallsTest < Minitest::Test
     assert_equal [1, 2], value("[@a, @b]")
   end
 
+  def test_too_large_state_reconnects_the_page
+    subscribe
+    assert_equal [STALE], perform("@text = 'a' * 40_000")["frames"]
+  end
+
   def test_action_needs_its_own_subscription
     subscribe
     state = @state
@@ -206,6 +213,15 @@ class CallsTest < Minitest::Test
     @state = state
     assert_equal [STALE], perform("EVENTS << :ran")["frames"]
     assert_empty EVENTS
+  end
+
+  def test_records_load_inside_command_callbacks
+    skip "needs Rails 7.1" if Rails.version < "7.1"
+    subscribe("@user = current_user; connection.visit")
+    seen = []
+    find = ->(*) { @user.tap { seen << Current.user } }
+    GlobalID::Locator.stub(:locate, find) { perform("current_user") }
+    assert_equal [1], seen
   end
 
   def test_handlers_receive_exceptions

@@ -7,7 +7,8 @@ require "minitest/autorun"
 require "tmpdir"
 
 module Folder
-  APP = "app=shop,grpc=node:1,http=node:2,pages=http://shop.test:3,ca=none,secret=#{"A" * 43}".freeze
+  APP = "app=shop,grpc=node:1,http=node:2,pages=http://shop.test:3,ca=none,secret=" \
+        "#{'A' * 43}".freeze
   ROUTES = 'Rails.application.routes.draw { mount Waxwing::Endpoint.new, at: "/waxwing" }'
   FILES = { "config/routes.rb" => ROUTES,
             "config/cable.yml" => "<%= Rails.env %>: { adapter: waxwing }" }.freeze

@@ -8,32 +8,35 @@ module Waxwing
       TURBO = "Turbo::StreamsChannel"
       # The files in a folder of channels that have no channel of the application.
       OTHER_FILES = %r{\A(application_cable/|concerns/|turbo/streams(/|_channel))}
+      # Other methods in which a connection class may refuse a socket.
+      CHECKS = %i[initialize handle_open allow_request_origin? handle_channel_command].freeze
 
       attr_reader :connection
 
       def initialize
         @connection = ::ActionCable.server.config.connection_class.call
         @own = own_methods(@connection, ::ActionCable::Connection::Base)
-        @checks_turbo = callbacks?(@connection, :command) || changed_turbo?
+        @has_callbacks = callbacks?(@connection, :command)
+        @checks_turbo = @has_callbacks || changed_turbo?
       end
 
       # A class that needs calls, or nil.
       def name
         return @name if defined?(@name)
 
-        has_code = @own.any? || defines?(:connect) || disconnect? || callbacks?(connection, :command)
+        has_code = @own.any? || defines?(:connect) || disconnect? || @has_callbacks
         @name = has_code ? connection.name : channel_name || (TURBO if checks_turbo?)
       end
 
       def checks_turbo? = @checks_turbo
 
-      def checked? = checks_turbo? || defines?(:connect) || defines?(:handle_open, @own)
+      def checked? = checks_turbo? || defines?(:connect) || @own.map(&:name).intersect?(CHECKS)
 
       def disconnect? = defines?(:disconnect)
 
       def unsubscribe?(channel)
         code = channel.instance_method(:unsubscribed)
-        !(base <= code.owner) || in_app?(code) || callbacks?(channel, :unsubscribe)
+        base.ancestors.exclude?(code.owner) || in_app?(code) || callbacks?(channel, :unsubscribe)
       end
 
       # The module that adapts a connection to one call.
@@ -50,9 +53,7 @@ module Waxwing
         end
       end
 
-      def defines?(name, methods = nil)
-        return methods.any? { _1.name == name } if methods
-
+      def defines?(name)
         rails = ::ActionCable::Connection::Base.instance_method(:statistics)
         connection.method_defined?(name) && file(connection.instance_method(name)) != file(rails)
       end
@@ -74,7 +75,8 @@ module Waxwing
 
         home = "Turbo::Engine".safe_constantize&.root&.join("app")&.to_s ||
                file(turbo.method(:signed_stream_name))
-        own_methods(turbo, base).any? { !file(_1).start_with?(home) } ||
+        verify = turbo.method(:verified_stream_name) if turbo.respond_to?(:verified_stream_name)
+        [*own_methods(turbo, base), *verify].any? { !file(_1).start_with?(home) } ||
           callbacks?(turbo, :subscribe) || unsubscribe?(turbo)
       end
 

@@ -106,8 +106,8 @@ module Waxwing
           return super if !waxwing? || Thread.current[:waxwing_restart]
 
           Cable.refuse("ActionCable.server.connections",
-                       "use remote_connections to disconnect, and record who is online in connect " \
-                       "and disconnect")
+                       "use remote_connections to disconnect, and record who is online in " \
+                       "connect and disconnect")
         end
 
         # Rails calls this before each reload.
@@ -142,7 +142,7 @@ module Waxwing
                 super(*arguments, &block)
               end
               ruby2_keywords(name)
-              private(name) if versions.first.owner.private_method_defined?(name)
+              send(:private, name) if versions.first.owner.private_method_defined?(name)
             end
           end
         end
@@ -152,13 +152,15 @@ module Waxwing
           return [:all] unless defined?(RubyVM::InstructionSequence)
 
           bytecode = RubyVM::InstructionSequence.of(code)
-          return [:"@#{code.try(:original_name).to_s.chomp('=')}"] unless bytecode
+          return ["@#{code.try(:original_name)}".chomp("=")] unless bytecode
 
           bytecode.to_a.flatten.grep(Symbol).grep(/\A@\w/).uniq
         end
 
         # Whether the application would see each broadcast, and might filter it.
-        def transmits?(object, base) = !(base <= object.class.instance_method(:transmit).owner)
+        def transmits?(object, base)
+          base.ancestors.exclude?(object.class.instance_method(:transmit).owner)
+        end
       end
     end
   end

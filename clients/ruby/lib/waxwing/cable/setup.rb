@@ -29,12 +29,13 @@ module Waxwing
         ::ActiveSupport::Notifications.subscribe("broadcast.action_cable") do |*, event|
           Socket.current&.broadcasted(event)
         end
-        setup = self
-        app.reloader.to_prepare { setup.reload }
       end
 
       # Another adapter may publish to the nodes too, whose address or key the application has set.
       def start
+        setup = self
+        @app.reloader.to_prepare { setup.reload }
+        Cable.forget_classes
         @url = @app.config.action_cable.url
         given = @app.config.try(:turbo)&.signed_stream_verifier_key
         nodes = App.find if @is_adapter || @url || given

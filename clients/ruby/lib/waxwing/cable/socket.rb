@@ -86,7 +86,7 @@ module Waxwing
       def failed!
         @answer[:status] = "failed"
         # Otherwise a timer would fail for as long as the page is open.
-        @is_stale = true if @state.deleted? && !leaving?
+        stale if @state.deleted? && !leaving?
       end
 
       # Sets those of the connection's variables that have records, and that it still lacks.
@@ -136,6 +136,7 @@ module Waxwing
       def leaving? = %w[unsubscribe disconnect].include?(@command)
       def identifier?(name) = @connection.identifiers.any? { name == "@#{_1}" }
       def channel = @channels&.fetch(@identifier, nil)
+      def rejected? = channel.send(:subscription_rejected?)
       def streams = channel ? channel.send(:streams).keys : []
       def periods(channel) = channel.class.periodic_timers.map { (_2[:every].to_f * 1000).ceil }
 
@@ -144,7 +145,7 @@ module Waxwing
         true
       rescue Exception => e # rubocop:disable Lint/RescueException
         failed!
-        @is_stale = true if e.is_a?(State::Stale)
+        stale if e.is_a?(State::Stale)
         e.is_a?(State::Stale) ? logger.warn("waxwing: #{e.message}") : Cable.report(e, logger)
         false
       end
@@ -152,8 +153,10 @@ module Waxwing
       # Runs the block like a thread of Action Cable, with the application's callbacks for those.
       def work(&) = guard { Socket.worker.work(@connection, &) }
 
+      def stale = @is_stale = true
+
       def stale!(reason)
-        @is_stale = true
+        stale
         raise State::Stale, reason
       end
 
@@ -279,7 +282,7 @@ module Waxwing
 
       def save_channel
         return unless channel
-        return @answer[:status] = "rejected" if subscribing? && channel.send(:subscription_rejected?)
+        return @answer[:status] = "rejected" if subscribing? && rejected?
 
         is_saved = guard do
           changed = channel.params == params(@identifier) ? [] : [:@params]
@@ -289,7 +292,7 @@ module Waxwing
           state = [channel.class.name, streams, @timers, variables]
           @answer[:state] = @state.encrypt(state, @identifier) unless state == @old_channel
         end
-        return work { channel.unsubscribe_from_channel } if subscribing? && !is_saved
+        return subscribing? ? work { channel.unsubscribe_from_channel } : stale unless is_saved
 
         @answer[:streams] = streams unless streams == @streams
         @answer[:timers] = @timers unless @timers == (@old_channel&.at(2) || [])
