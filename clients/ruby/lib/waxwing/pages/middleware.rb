@@ -12,8 +12,8 @@ module Waxwing
     # own for cookies, so a token has the cookies that its response sets.
     class Middleware
       SCRIPT = File.read(File.join(__dir__, "script.js"), encoding: "UTF-8").freeze
-      SCRIPT_PATH = "/_waxwing/script.js"
-      TOKEN_PATH = "/_waxwing/token"
+      SCRIPT_PATH = "/waxwing-pages/script.js"
+      TOKEN_PATH = "/waxwing-pages/token"
       VERSION = Digest::SHA256.hexdigest(SCRIPT)[0, 12]
       TAG = /<meta name="action-cable-url" content="([^"]*)"/
       # Only the classes of an application read cookies.
