@@ -1,5 +1,6 @@
 //! Tests of a node with an application's file: tenants, the keys of apps, and saved changes.
 
+mod cable;
 mod namespaces;
 mod occupancy;
 mod origins;

@@ -1,14 +1,19 @@
-//! Turbo Streams over Action Cable's protocol and as Server-Sent Events, without sockets.
-//! `waxwing_web` serves them. A stream is the topic with the same name.
+//! Action Cable's protocol, and Turbo Streams as Server-Sent Events, without sockets. `waxwing_web`
+//! serves them. A stream is the topic with the same name.
 //!
 //! - `stream` checks Rails' signed stream names, and encodes the messages of a stream.
-//! - `socket` decides what the commands of a page mean.
+//! - `socket` decides what the commands of a page and the answers of Rails mean. `routes` has the
+//!   streams of its subscriptions.
+//! - `rails` is the JSON that nodes and the gem exchange to run connection and channel classes.
 //!
-//! Invariant: a page can only receive. Channels that are written in Ruby are refused.
+//! Invariant: a page publishes nothing itself. Its actions go to Rails.
 
 pub mod fuzz;
+mod rails;
+mod routes;
 mod socket;
 mod stream;
 
-pub use socket::{CableSocket, SUB_PROTOCOL};
-pub use stream::{events, verified_stream};
+pub use rails::{Answer, Handshake, Request, Status};
+pub use socket::{CableSocket, Change, Command, SUB_PROTOCOL, bad_frame, close, ping};
+pub use stream::{events, loss_action, verified_stream};

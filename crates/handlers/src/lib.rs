@@ -6,6 +6,7 @@
 //!
 //! - `call` and `answer` are the JSON that nodes and handlers exchange. `waxwing_webhook` sends it
 //!   as `protocol` describes.
+//! - `cable` sends the calls of Rails' sockets.
 //! - `effects` publishes the messages in answers.
 //! - `state` passes the calls of topics with state to the database.
 //! - `stays` sends each `leave`, also for clients of nodes that have died.
@@ -18,6 +19,7 @@
 //! - Without a handler in any rule, this crate has only an idle task.
 
 mod answer;
+mod cable;
 mod call;
 mod effects;
 pub mod fuzz;
@@ -35,12 +37,14 @@ use futures_util::future::BoxFuture;
 use serde_json::value::RawValue;
 
 pub use answer::{Answer, ClientEffect, PublishEffect, split_answers};
+pub use cable::{Rails, RailsCall};
 pub use call::{Channel, Participant};
 pub use effects::{PublishOnDrop, Publisher};
 pub use protocol::HandlerError;
 pub use sample::{Sample, SampleResult};
 pub use state::StateStore;
 pub use stays::{LastLeaves, Stay};
+pub use waxwing_webhook::CallError;
 
 use call::Purpose;
 use effects::JoinMessages;
@@ -80,6 +84,7 @@ pub struct Handlers(Arc<Shared>);
 struct Shared {
     deps: HandlersDeps,
     backends: Arc<Backends<ChannelCalls>>,
+    rails: Rails,
     stays: Stays,
     /// The `Publisher` of each join and event has a clone.
     open_calls: Arc<()>,
@@ -140,12 +145,20 @@ impl fmt::Debug for Handlers {
 impl Handlers {
     /// Starts the task that sends each `leave`. It runs until the node stops.
     pub fn start(deps: HandlersDeps) -> Self {
-        let backends = Arc::new(Backends::new(BackendDeps {
+        let backend_deps = BackendDeps {
             transport: deps.transport.clone(),
             limits: deps.limits.clone(),
             supervisor: deps.supervisor.clone(),
             clock: deps.clock,
-        }));
+        };
+        let (backends, open_calls) =
+            (Arc::new(Backends::new(backend_deps.clone())), Arc::default());
+        let rails = Rails {
+            backends: Arc::new(Backends::new(backend_deps)),
+            authenticator: deps.authenticator.clone(),
+            clock: deps.clock,
+            open_calls: Arc::downgrade(&open_calls),
+        };
         let stays = Stays::new(StaysDeps {
             authenticator: deps.authenticator.clone(),
             broker: deps.broker.clone(),
@@ -155,12 +168,13 @@ impl Handlers {
             limits: deps.limits.clone(),
             clock: deps.clock,
             backends: backends.clone(),
+            rails: rails.clone(),
             states: deps.states.clone(),
         });
         let (of_task, shutdown) = (stays.clone(), deps.supervisor.shutdown().clone());
         deps.supervisor
             .spawn_restarting(Task::HandlerLeaves, move || of_task.clone().run(shutdown.clone()));
-        Self(Arc::new(Shared { deps, backends, stays, open_calls: Arc::default() }))
+        Self(Arc::new(Shared { deps, backends, rails, stays, open_calls }))
     }
 
     /// Calls the handler, which decides whether the client may join. `payload` belongs to the
@@ -243,6 +257,7 @@ impl Handlers {
             handlers: self.0.backends.report(),
             leaves_waiting: self.0.stays.leaves_waiting(),
         }
+        .with(self.0.rails.backends.report().into_iter())
     }
 
     /// Number of joins and events that wait for an answer, or whose messages are not published yet.

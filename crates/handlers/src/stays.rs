@@ -51,7 +51,7 @@ use waxwing_webhook::Backends;
 
 use super::call::{Channel, Participant};
 use super::protocol::ChannelCalls;
-use super::{Handlers, StateStore};
+use super::{Handlers, Rails, StateStore};
 use record::{Location, Record};
 pub use stop::LastLeaves;
 use table::{Knowledge, Table};
@@ -70,6 +70,7 @@ pub(super) struct StaysDeps {
     pub(super) limits: LimitsHandle,
     pub(super) clock: Clock,
     pub(super) backends: Arc<Backends<ChannelCalls>>,
+    pub(super) rails: Rails,
     pub(super) states: Option<Arc<dyn StateStore>>,
 }
 
@@ -148,6 +149,15 @@ impl Stays {
             (epoch, returns)
         });
         (Stay { stays: self.clone(), channel, epoch, end: StayEnd::Lost }, returns)
+    }
+
+    /// Begins the only stay of a socket of Rails. Its last call follows at once when it is dropped.
+    pub(super) fn begin_socket(&self, channel: Channel, last_call: &str) -> Stay {
+        let epoch = self.0.deps.clock.unix_ms();
+        self.change(|table| table.begin(&channel, epoch, None, Knowledge::Accepted));
+        let stay = Stay { stays: self.clone(), channel, epoch, end: StayEnd::Left };
+        stay.set_last_call(Some(last_call));
+        stay
     }
 
     /// See `Stay::accepted`.
@@ -253,6 +263,15 @@ impl Stay {
     /// this stay. Returns `false` if that join has already begun.
     pub(super) fn accepted(&self) -> bool {
         self.stays.accepted(&self.channel, self.epoch)
+    }
+
+    /// Replaces the members of the call that ends a socket's stay. With `None`, it ends without one.
+    pub fn set_last_call(&self, members: Option<&str>) {
+        self.stays.change(|table| {
+            if table.set_last_call(&self.channel, self.epoch, members) {
+                self.stays.write(table, &self.channel);
+            }
+        });
     }
 
     /// Ends the stay of a client that has left the topic.

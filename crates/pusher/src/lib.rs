@@ -15,11 +15,13 @@
 //! Invariant: only the node sends events whose names begin with `pusher:` or `pusher_internal:`.
 
 pub mod api;
+mod command;
 mod frames;
 pub mod fuzz;
 mod names;
 mod socket;
 
+pub use command::{Command, EventHead, Subscription};
 pub use frames::member_meta;
 pub use names::ChannelKind;
 pub use socket::{PusherSocket, check_version, unknown_key};

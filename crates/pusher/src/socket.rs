@@ -12,14 +12,12 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use waxwing_base::types::SessionId;
-use waxwing_front::signed::{
-    Command, EventHead, Reconnect, Rejection, SignedProtocol, Subscription, TOO_MANY_CHANNELS,
-    json_frame,
-};
+use waxwing_front::signed::{Reconnect, Rejection, TOO_MANY_CHANNELS, json_frame};
 use waxwing_pubsub::Batch;
 use waxwing_replicator::Update;
 use waxwing_rights::signatures::Verifier;
 
+use crate::command::{Command, EventHead, Subscription};
 use crate::frames::{self, GAP, SUBSCRIBED, channel_event, subscription_error};
 use crate::names::{BAD_CHANNEL, ChannelKind, has_cache, is_event, is_user, socket_id};
 
@@ -237,14 +235,16 @@ impl PusherSocket {
     }
 }
 
-impl SignedProtocol for PusherSocket {
-    fn welcome(&self) -> Bytes {
+/// All returned bytes are complete WebSocket frames.
+impl PusherSocket {
+    pub fn welcome(&self) -> Bytes {
         let id = socket_id(self.session);
         let data = json!({ "socket_id": id, "activity_timeout": ACTIVITY_TIMEOUT_S }).to_string();
         json_frame(&json!({ "event": "pusher:connection_established", "data": data }))
     }
 
-    fn receive(&mut self, text: &[u8], subscriptions_max: usize) -> Command {
+    /// Decodes a message, and checks its signature.
+    pub fn receive(&mut self, text: &[u8], subscriptions_max: usize) -> Command {
         let Ok(message) = serde_json::from_slice::<Message<'_>>(text) else {
             return Command::Reply(frames::error(None, "send a JSON object with event and data"));
         };
@@ -275,33 +275,38 @@ impl SignedProtocol for PusherSocket {
         }
     }
 
-    fn subscribe_failed(&mut self, topic: &str, status: u16, message: &str) -> Bytes {
+    /// Undoes a `Command::Subscribe` that the node has refused. Returns the reply.
+    pub fn subscribe_failed(&mut self, topic: &str, status: u16, message: &str) -> Bytes {
         self.unsubscribe(topic);
         subscription_error(topic, status, message)
     }
 
-    fn publish_failed(status: u16, message: &str) -> Bytes {
+    /// The reply to a `Command::Publish` that the node has refused.
+    pub fn publish_failed(status: u16, message: &str) -> Bytes {
         frames::error((status == 429).then_some(OVER_RATE), message)
     }
 
-    fn bad_frame(message: &str) -> Bytes {
+    /// The error for an invalid or too large frame. The connection then closes.
+    pub fn bad_frame(message: &str) -> Bytes {
         frames::error(None, message)
     }
 
-    fn messages<'a>(&self, batch: &'a Batch, mut write: impl FnMut(Cow<'a, Bytes>)) {
-        write(frames::messages(batch));
+    pub fn messages(batch: &Batch) -> Cow<'_, Bytes> {
+        frames::messages(batch)
     }
 
-    fn gap(&self, is_affected: impl Fn(&str) -> bool) -> Bytes {
+    /// Reports lost messages to the channels that are affected.
+    pub fn gap(&self, is_affected: impl Fn(&str) -> bool) -> Bytes {
         let affected = self.channels.iter().filter(|channel| is_affected(&channel.name));
         affected.flat_map(|channel| channel_event(GAP, &channel.name, "{}")).collect()
     }
 
-    fn presence(update: &Update) -> Option<Bytes> {
+    pub fn presence(update: &Update) -> Option<Bytes> {
         Some(update.pusher(frames::members).clone()).filter(|frames| !frames.is_empty())
     }
 
-    fn close(next: Reconnect, message: &str) -> Bytes {
+    /// The last frames of a connection, including the close frame.
+    pub fn close(next: Reconnect, message: &str) -> Bytes {
         let code = match next {
             Reconnect::AtOnce => RECONNECT,
             Reconnect::Later => RECONNECT_LATER,

@@ -14,6 +14,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use serde::{Deserialize, Serialize};
+use waxwing_base::types::Namespace;
 
 use super::signatures;
 use super::topic_rules::check_events;
@@ -54,6 +55,8 @@ pub struct Handler {
     events: Option<Vec<String>>,
     calls: usize,
     timeout: Duration,
+    /// A limit of the requests at a time, beside `limits.handler_requests`.
+    requests: usize,
     /// The key and the secret, if the address receives Pusher's webhooks.
     pusher: Option<(String, String)>,
 }
@@ -67,6 +70,8 @@ pub const CALLS_MAX: u32 = 100;
 const TIMEOUT: Duration = Duration::from_secs(5);
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 const TIMEOUT_MAX: Duration = Duration::from_secs(8);
+const SOCKET_CALLS: usize = 32;
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(15);
 const SECRET_PREFIX: &str = "whsec_";
 /// Lengths that Standard Webhooks allows, in bytes.
 const SECRET_LEN: std::ops::RangeInclusive<usize> = 24..=64;
@@ -110,6 +115,7 @@ impl Handler {
             keys,
             events: raw.events.clone(),
             calls: calls as usize,
+            requests: usize::MAX,
             pusher: None,
             timeout: timeout.ok_or("timeout must be 1s to 8s, because browsers wait 10 s")?,
         })
@@ -123,13 +129,30 @@ impl Handler {
             events: None,
             calls: 1,
             timeout: TIMEOUT,
+            requests: usize::MAX,
             pusher: None,
         }
         .signed_with(keys)
     }
 
+    /// Pusher's webhooks use few requests at a time, so that the site's pages find free workers.
     pub(super) fn of_pusher(url: &str, key: String, secret: String, calls: usize) -> Self {
-        Self { pusher: Some((key, secret)), calls, ..Self::of_app(url, &[]) }
+        let requests = if calls == 1 { 3 } else { 1 };
+        Self { pusher: Some((key, secret)), calls, requests, ..Self::of_app(url, &[]) }
+    }
+
+    /// An app's handler, for the calls of Rails' sockets. Each tenant has its own Rails processes, so
+    /// the address names it for a proxy.
+    pub(super) fn for_sockets(&self, tenant: Option<&Namespace>, requests: usize) -> Self {
+        let separator = if self.url.contains('?') { '&' } else { '?' };
+        let url = tenant.map(|tenant| format!("{}{separator}tenant={tenant}", self.url).into());
+        let url = url.unwrap_or_else(|| self.url.clone());
+        Self { url, calls: SOCKET_CALLS, timeout: SOCKET_TIMEOUT, requests, ..self.clone() }
+    }
+
+    /// Largest number of requests at a time.
+    pub const fn requests(&self) -> usize {
+        self.requests
     }
 
     pub const fn is_of_pusher(&self) -> bool {

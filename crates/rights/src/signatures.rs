@@ -134,15 +134,32 @@ impl Verifier {
         self.app.settings.refresh
     }
 
+    /// The most pages that this node reports a loss to in a second.
+    pub fn refresh_rate(&self) -> u32 {
+        self.app.settings.refresh_rate
+    }
+
     /// Whether `signature` is the result of `sign` with one of the valid secrets.
     pub fn verifies(&self, text: &str, signature: &str) -> bool {
+        self.verifies_with(None, text, signature)
+    }
+
+    /// Like `verifies`, for the secrets of a Rails application that checks each connection. They are
+    /// derived, so a node that runs no check can't accept their signatures.
+    pub fn verifies_for_checked_page(&self, text: &str, signature: &str) -> bool {
+        self.verifies_with(Some("checked by Rails"), text, signature)
+    }
+
+    fn verifies_with(&self, label: Option<&str>, text: &str, signature: &str) -> bool {
         let mut tag = [0; 32];
         if hex::decode_to_slice(signature, &mut tag).is_err() {
             return false;
         }
         self.app.secrets.iter().any(|secret| {
             let of_tenant = self.key.contains('.').then(|| tenant_secret(secret, &self.namespace));
-            let secret = of_tenant.as_ref().unwrap_or(secret).as_bytes();
+            let secret = of_tenant.as_ref().unwrap_or(secret);
+            let derived = label.map(|label| sign(secret, label.as_bytes()));
+            let secret = derived.as_ref().unwrap_or(secret).as_bytes();
             hmac::verify(&hmac::Key::new(hmac::HMAC_SHA256, secret), text.as_bytes(), &tag).is_ok()
         })
     }

@@ -18,6 +18,8 @@ mod reader;
 
 use std::convert::Infallible;
 use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
@@ -26,7 +28,8 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, Stream, StreamExt as _, stream};
 use waxwing_broker::{
     Attachment, BrokerError, ConnectRequest, DisconnectReason, EventEncoder, EventReceiver, GoAway,
     Welcome,
@@ -41,7 +44,7 @@ use super::entry::encode_all;
 use super::limits::AddressPermit;
 use super::listener::Peer;
 use super::refusal::Refusal;
-use super::signed::STREAM_PARAMETER;
+use super::signed::{LossReporter, STREAM_PARAMETER};
 use super::{FRONT, WebInner};
 use positions::Positions;
 pub(super) use reader::Reader;
@@ -63,19 +66,20 @@ const TOKEN_EXPIRED: &str = "token_expired";
 const ERROR_BYTES_MAX: usize = 16 << 10;
 
 /// The subscription of one client. Dropping it ends the session.
-#[derive(Debug)]
 struct Subscription {
     receiver: EventReceiver,
     positions: Positions,
-    /// Whether the topics are signed streams of Turbo.
-    is_turbo: bool,
+    /// Present if the topics are signed streams of Turbo, which ignores the event `gap`.
+    turbo: Option<LossReporter>,
+    /// Completes with Turbo's action for a loss.
+    loss: Option<BoxFuture<'static, &'static str>>,
     _attachment: Attachment,
     _permit: AddressPermit,
 }
 
 /// Presences have streams of their own, and a stream can't move to another node.
 #[derive(Debug)]
-struct StreamEncoder;
+pub(super) struct StreamEncoder;
 
 impl EventEncoder for StreamEncoder {
     fn welcome(&self, _: &Welcome) -> Option<Bytes> {
@@ -89,7 +93,7 @@ impl EventEncoder for StreamEncoder {
 
 /// Handles `GET v1/events`.
 pub(super) async fn respond(
-    shared: &WebInner,
+    shared: &Arc<WebInner>,
     peer: &Peer,
     request: Request,
 ) -> Result<Response, Refusal> {
@@ -135,7 +139,7 @@ async fn close_event(refused: Response) -> Bytes {
     event("close", random_retry_ms(), &data)
 }
 
-async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscription, Refusal> {
+async fn open(shared: &Arc<WebInner>, peer: &Peer, parts: &Parts) -> Result<Subscription, Refusal> {
     if parts.method != Method::GET {
         let message = "this path requires GET";
         return Err(Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message));
@@ -158,10 +162,11 @@ async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscript
         let refusal = Refusal::limit("web_channels", "too_many_channels", message);
         return Err(Refusal { status: StatusCode::BAD_REQUEST, ..refusal });
     }
-    let (auth, topics) = if is_turbo {
-        shared.verify_streams(parts, &topics)?
+    let (auth, topics, turbo) = if is_turbo {
+        let (auth, topics, turbo) = shared.verify_streams(parts, &topics)?;
+        (auth, topics, Some(turbo))
     } else {
-        (shared.authenticate_request(parts)?, topics)
+        (shared.authenticate_request(parts)?, topics, None)
     };
     let (address, label) = label_of(shared, peer, &parts.headers);
     let permit = shared.take_connection_of(&auth, address, &label)?;
@@ -178,17 +183,19 @@ async fn open(shared: &WebInner, peer: &Peer, parts: &Parts) -> Result<Subscript
     };
     let copies = Copies::OneWithin(limits.web_waiting);
     let attachment = shared.deps.broker.open_with(connect_request, &StreamEncoder, copies).await?;
-    let positions = subscribe(&attachment, topics, parts).await?;
+    let (positions, has_loss) = subscribe(&attachment, topics, parts).await?;
+    let loss = turbo.as_ref().filter(|_| has_loss).map(|it| it.action().boxed());
     let receiver = attachment.receiver();
-    Ok(Subscription { receiver, positions, is_turbo, _attachment: attachment, _permit: permit })
+    Ok(Subscription { receiver, positions, turbo, loss, _attachment: attachment, _permit: permit })
 }
 
-/// Subscribes to the topics. The missed messages follow the client's positions.
+/// Subscribes to the topics. The missed messages follow the client's positions. Also returns whether
+/// a client that has had a stream before has lost messages.
 async fn subscribe(
     attachment: &Attachment,
     topics: Vec<String>,
     parts: &Parts,
-) -> Result<Positions, Refusal> {
+) -> Result<(Positions, bool), Refusal> {
     let query = parts.uri.query().unwrap_or_default();
     let since = positions::since_of(&parts.headers, query, topics.len());
     let mut names = attachment.parse(&topics, &[])?;
@@ -204,17 +211,20 @@ async fn subscribe(
     let (pending, confirmed) = attachment.confirmed(pending).await;
     let positions = Positions::new(topics, &pending.starts);
     let mut answer = format!("retry: {}\n{}\n", random_retry_ms(), positions.line());
+    let without_gaps = answer.len();
     for start in &pending.starts {
         if let Some(Err(loss)) = start.recovered {
             answer += &positions::not_recovered(&start.topic.to_string(), loss.as_str());
         }
     }
-    if positions::is_return(&parts.headers, query) {
+    let is_return = positions::is_return(&parts.headers, query);
+    if is_return {
         let gap = |topic| positions::not_recovered(topic, GapReason::Reconnected.as_str());
         answer.extend(positions.without_history().map(gap));
     }
+    let has_loss = is_return && answer.len() > without_gaps;
     attachment.activate(pending, &confirmed, answer.into());
-    Ok(positions)
+    Ok((positions, has_loss))
 }
 
 /// The values of a parameter, each once.
@@ -232,21 +242,37 @@ impl Subscription {
     /// Waits for the next events.
     async fn next(&mut self) -> Result<Bytes, DisconnectReason> {
         loop {
-            let mut entries = Vec::new();
-            let Self { receiver, positions, is_turbo, .. } = &mut *self;
+            let (mut entries, mut action) = (Vec::new(), None);
+            let Self { receiver, positions, turbo, loss, .. } = &mut *self;
             poll_fn(|cx| {
-                receiver.poll_entries(cx, WRITE_BYTES_MAX, &mut |entry| entries.push(entry))
+                let read = receiver.poll_entries(cx, WRITE_BYTES_MAX, &mut |it| entries.push(it));
+                if let Some(Poll::Ready(due)) = loss.as_mut().map(|it| it.poll_unpin(cx)) {
+                    (*loss, action) = (None, Some(due));
+                    return Poll::Ready(Ok(()));
+                }
+                read
             })
             .await?;
+            if loss.is_none() && entries.iter().any(|it| matches!(it, MailboxEntry::Gap(_))) {
+                *loss = turbo.as_ref().map(|it| it.action().boxed());
+            }
             for entry in &mut entries {
                 if let MailboxEntry::Batch(batch) = entry {
-                    let events = if *is_turbo {
+                    let events = if turbo.is_some() {
+                        positions.note(batch);
                         waxwing_cable::events(batch).into_owned()
                     } else {
                         batch.web(WebForm::Events).clone()
                     };
                     *entry = MailboxEntry::event(positions.with_all_positions(batch, events));
                 }
+            }
+            if let Some(action) = action {
+                let event = format!("{}data: {action}\n\n", positions.line());
+                entries.push(MailboxEntry::event(event.into()));
+            }
+            if loss.is_some() {
+                entries.push(MailboxEntry::event(positions::lost().into()));
             }
             let events = encode_all(entries, WebForm::Events, || positions.topics());
             if !events.is_empty() {

@@ -7,7 +7,7 @@
 //!   connects the channels of a client with the broker.
 //! - `websocket` serves most clients, and `poll` and `events` those without WebSocket. `topics` and
 //!   `broadcast` answer single requests, and `client_file` serves our own client.
-//! - `signed` serves the clients of Pusher and Turbo.
+//! - `signed` serves the clients of Pusher and Action Cable.
 //! - `pubsub::web` encodes each message once for all clients that use the same form.
 //!
 //! Invariants:
@@ -140,6 +140,7 @@ struct WebInner {
     sockets: Arc<AddressTable>,
     requests: RequestTable,
     polls: PollTable,
+    paces: signed::Paces,
     alarms: Alarms,
     /// Held while a TLS handshake needs the processor.
     handshakes: Semaphore,
@@ -158,6 +159,7 @@ impl WebFront {
             sockets: Arc::default(),
             requests: RequestTable::default(),
             polls: PollTable::default(),
+            paces: signed::Paces::default(),
             alarms: Alarms::default(),
             handshakes: Semaphore::new(listener::handshakes_max()),
             transport_log: LogLimit::new(LOG_PAUSE),

@@ -1,7 +1,9 @@
 //! Decides which web pages may connect, and answers CORS preflight requests.
 //!
-//! There are no cookies, so a page can't act as a user whose token it lacks. On a node that
-//! requires no keys, any page could act as its visitor. Only pages of this machine may connect
+//! A node reads no cookies, so a page can't act as a user whose token it lacks. Rails receives those
+//! of its sockets, and checks their origin itself.
+//!
+//! On a node that requires no keys, any page could act as its visitor. Only pages of this machine may connect
 //! there, and only under a name of this machine. The owner of a foreign page can let its name lead
 //! to this machine. `waxwing dev` also admits the pages that the application's file names.
 //!

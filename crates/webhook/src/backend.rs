@@ -229,15 +229,6 @@ impl<P: Protocol> Caller<P> {
     }
 }
 
-/// Pusher's webhooks use few requests at a time, so that the site's pages find free workers.
-fn requests_max(handler: &Handler) -> usize {
-    match (handler.is_of_pusher(), handler.calls()) {
-        (false, _) => usize::MAX,
-        (true, 1) => 3,
-        (true, _) => 1,
-    }
-}
-
 impl<P: Protocol> Backend<P> {
     pub(super) fn new(deps: BackendDeps, namespace: &Namespace, url: &str) -> Self {
         let (queue, health) = (Queue::default(), Health::default());
@@ -275,7 +266,7 @@ impl<P: Protocol> Backend<P> {
         // A full queue drops the reply, so the caller receives `Busy`.
         let is_queued = {
             let mut state = self.state.lock();
-            state.requests_max = requests_max(handler);
+            state.requests_max = handler.requests();
             state.queue.push(key, bytes, queued, limit)
         };
         if is_queued {

@@ -1,5 +1,7 @@
 //! Tests of Turbo's signed streams, over Action Cable's protocol and as Server-Sent Events.
 
+use std::time::{Duration, Instant};
+
 use cluster_tests::http::get;
 use cluster_tests::sse::EventSource;
 use cluster_tests::wait::{until, within};
@@ -17,26 +19,33 @@ turbo = {}
 pusher = {}
 rule = [{ pattern = "*", history = "10", client_events = ["client-a"] }, { pattern = "guarded:*", join = "handler" }]
 "#;
-const TURBO: &str = "Turbo::StreamsChannel";
+pub(super) const TURBO: &str = "Turbo::StreamsChannel";
 const STREAM: &str = "private-orders";
 
-fn signed(app: &str, stream: &str) -> String {
+pub(super) fn turbo_secret(app: &str) -> String {
+    SignatureScheme::Turbo.secret(&secret().app_secret(app, 1))
+}
+
+pub(super) fn signed_with(secret: &str, stream: &str) -> String {
     use base64::prelude::{BASE64_STANDARD, Engine as _};
     let data = BASE64_STANDARD.encode(json!(stream).to_string());
-    let secret = SignatureScheme::Turbo.secret(&secret().app_secret(app, 1));
-    format!("{data}--{}", sign(&secret, data.as_bytes()))
+    format!("{data}--{}", sign(secret, data.as_bytes()))
+}
+
+fn signed(app: &str, stream: &str) -> String {
+    signed_with(&turbo_secret(app), stream)
 }
 
 fn identifier(channel: &str, app: &str, stream: &str) -> String {
     json!({ "channel": channel, "signed_stream_name": signed(app, stream) }).to_string()
 }
 
-fn command(command: &str, identifier: &str) -> String {
+pub(super) fn command(command: &str, identifier: &str) -> String {
     json!({ "command": command, "identifier": identifier }).to_string()
 }
 
 /// The next frame that is no heartbeat.
-async fn next(socket: &mut WebSocket) -> Value {
+pub(super) async fn next(socket: &mut WebSocket) -> Value {
     let frame = async {
         loop {
             let frame: Value = serde_json::from_str(&socket.text().await.unwrap()).unwrap();
@@ -118,6 +127,54 @@ async fn pages_receive_only_the_html_of_backends() {
     assert_eq!(next(&mut socket).await["message"], "<b>");
     let path = format!("/v1/events?app=shop&since=5&signed_stream_name={}", signed("shop", STREAM));
     assert_eq!(EventSource::open(node.web, &path, "").await.next().await.unwrap().1, "<b>");
+}
+
+/// Subscribes as the gem's script does. Returns the position of the confirmation.
+async fn follow(node: &AppNode, since: &Value) -> (WebSocket, Value) {
+    let (mut socket, identifier) = (connect(node).await, identifier(TURBO, "shop", STREAM));
+    let subscribe = json!({ "command": "subscribe", "identifier": identifier, "since": since });
+    socket.send([subscribe.to_string()]).await.unwrap();
+    let mut confirmation = next(&mut socket).await;
+    assert_eq!(confirmation["type"], "confirm_subscription");
+    (socket, confirmation["position"].take())
+}
+
+#[tokio::test]
+async fn returning_page_catches_up_or_learns_of_loss() {
+    let node = AppNode::start(FILE).await;
+    publish(&node, "<first>").await;
+    let (mut socket, before) = follow(&node, &json!("2020-01-01T00:00:00.000Z")).await;
+    let first = next(&mut socket).await;
+    assert_eq!(first["message"], "<first>");
+    publish(&node, "<second>").await;
+    assert_eq!(next(&mut socket).await["message"], "<second>", "a first connect has no action");
+    for (since, expected) in [(&before, "<first>"), (&first["position"], "<second>")] {
+        assert_eq!(next(&mut follow(&node, since).await.0).await["message"], expected);
+    }
+    for _ in 0..20 {
+        publish(&node, "<later>").await;
+    }
+    let (mut socket, position) = follow(&node, &first["position"]).await;
+    assert!(position.is_null());
+    while !next(&mut socket).await["message"].to_string().contains("waxwing_gap") {}
+    let path = format!("/v1/events?app=shop&signed_stream_name={}", signed("shop", STREAM));
+    let header = format!("last-event-id: {}\r\n", first["position"].as_str().unwrap());
+    let mut events = EventSource::open(node.web, &path, &header).await;
+    while !events.next().await.unwrap().1.contains("waxwing_gap") {}
+}
+
+#[tokio::test]
+async fn returning_pages_refresh_at_limited_pace() {
+    let file = b"[[app]]\nname = 'shop'\nturbo = { refresh = true, refresh_rate = 4 }";
+    let (node, mut sockets) = (AppNode::start(file).await, Vec::new());
+    let began = Instant::now();
+    for _ in 0..5 {
+        sockets.push(follow(&node, &json!("lost")).await.0);
+    }
+    for socket in &mut sockets {
+        assert!(next(socket).await["message"].to_string().contains("refresh"));
+    }
+    assert!(began.elapsed() >= Duration::from_millis(990), "{:?}", began.elapsed());
 }
 
 #[tokio::test]

@@ -54,7 +54,7 @@ impl Stays {
         now: Time,
     ) -> Option<SessionId> {
         let shown = change.after.as_ref().or(change.before.as_ref())?;
-        let (channel, Record { user, epoch, state, .. }) = Record::read(shown)?;
+        let (channel, Record { user, last_call, epoch, state, .. }) = Record::read(shown)?;
         let is_own = members.me().is_some_and(|me| me.name == *shown.node());
         let is_there = change.after.is_some();
         let followed = table.follow(&channel, &SeenRecord { epoch, state, is_own, is_there }, now);
@@ -65,6 +65,7 @@ impl Stays {
             let owner = self.locate(&channel).owner;
             if let Some(wait) = wait(members, |name| self.hash(owner, name)) {
                 table.inherit(&channel, epoch, user.as_deref(), now, wait);
+                table.set_last_call(&channel, epoch, last_call.as_deref());
             }
         }
         (followed == FollowResult::Reported).then_some(channel.client)

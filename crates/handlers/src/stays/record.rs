@@ -27,7 +27,13 @@ use crate::call::Channel;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) namespace: String,
+    /// Empty for a socket of Rails. Nodes that can't end such a stay require this member, so they
+    /// ignore the record.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) topic: String,
+    /// For a socket of Rails: the members of the call that replaces the `leave`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) last_call: Option<Box<str>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) user: Option<String>,
     pub(super) epoch: u64,
@@ -106,6 +112,7 @@ mod tests {
             namespace: "acme".to_owned(),
             topic: "a".to_owned(),
             user: None,
+            last_call: None,
             epoch: 7,
             state: StayState::In,
         };

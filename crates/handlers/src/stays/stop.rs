@@ -69,7 +69,7 @@ impl Stays {
         let mut of_others = 0;
         for shown in deps.replicator.all_records(&self.0.namespace) {
             let record = Record::read(&shown).filter(|(_, record)| record.state != StayState::Done);
-            let Some((channel, Record { user, epoch, .. })) = record else { continue };
+            let Some((channel, Record { user, last_call, epoch, .. })) = record else { continue };
             let holder = members.get(shown.node());
             match holder.filter(|member| !member.me && member.state.is_live()) {
                 Some(member) => of_others += usize::from(member.state == MemberState::Draining),
@@ -77,6 +77,7 @@ impl Stays {
                 None => self.change(|table| {
                     let now = deps.clock.now();
                     table.inherit(&channel, epoch, user.as_deref(), now, PATIENCE);
+                    table.set_last_call(&channel, epoch, last_call.as_deref());
                 }),
             }
         }

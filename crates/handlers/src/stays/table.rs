@@ -57,6 +57,8 @@ impl SplitKey for Channel {}
 struct Entry {
     epoch: u64,
     user: Option<Box<str>>,
+    /// See `Record::last_call`.
+    last_call: Option<Box<str>>,
     known: Knowledge,
     phase: Phase,
     /// When the phase ends. `None` in the phase `Here`.
@@ -101,6 +103,7 @@ pub(super) struct Leave {
     pub(super) channel: Channel,
     pub(super) epoch: u64,
     pub(super) user: Option<Box<str>>,
+    pub(super) last_call: Option<Box<str>>,
     /// Time of the first attempt.
     pub(super) since: Time,
 }
@@ -173,7 +176,10 @@ impl Table {
             Phase::Done => Knowledge::Nothing,
         });
         let (user, phase) = (user.map(Into::into), Phase::Here);
-        self.put(channel, Entry { epoch, user, known, phase, due: None, is_inherited: false });
+        self.put(
+            channel,
+            Entry { epoch, user, last_call: None, known, phase, due: None, is_inherited: false },
+        );
         known == Knowledge::Accepted
     }
 
@@ -181,6 +187,22 @@ impl Table {
     pub(super) fn accepted(&mut self, channel: &Channel, epoch: u64) -> bool {
         let is_here = |phase: Phase| phase == Phase::Here;
         self.change(channel, epoch, is_here, |entry| entry.known = Knowledge::Accepted)
+    }
+
+    /// Returns whether this changes the stay.
+    pub(super) fn set_last_call(
+        &mut self,
+        channel: &Channel,
+        epoch: u64,
+        call: Option<&str>,
+    ) -> bool {
+        self.entries.get(channel).is_some_and(|entry| entry.last_call.as_deref() != call)
+            && self.change(
+                channel,
+                epoch,
+                |phase| phase != Phase::Done,
+                |entry| entry.last_call = call.map(Into::into),
+            )
     }
 
     /// Ends a stay. A client that has lost its connection can return within `linger`. Returns
@@ -262,7 +284,10 @@ impl Table {
         self.remove(channel);
         let (user, known) = (user.map(Into::into), Knowledge::Perhaps);
         let (phase, due) = (Phase::Orphaned, Some(now + after));
-        self.put(channel, Entry { epoch, user, known, phase, due, is_inherited: true });
+        self.put(
+            channel,
+            Entry { epoch, user, last_call: None, known, phase, due, is_inherited: true },
+        );
     }
 
     /// Makes the `leave` of each stay due, because the node stops. Returns the stays that have
@@ -310,7 +335,7 @@ impl Table {
     pub(super) fn confirmed(&mut self, channel: &Channel, epoch: u64, now: Time) -> bool {
         self.change(channel, epoch, Phase::is_leaving, |entry| {
             let time = if entry.is_inherited { INHERITED_DONE_TIME } else { DONE_TIME };
-            (entry.phase, entry.due) = (Phase::Done, Some(now + time));
+            (entry.phase, entry.due, entry.last_call) = (Phase::Done, Some(now + time), None);
         })
     }
 
@@ -350,8 +375,9 @@ impl Table {
                 Phase::Leaving { since, .. } => since,
                 Phase::Here | Phase::Lost | Phase::Orphaned => now,
             };
-            let (epoch, user) = (entry.epoch, entry.user.clone());
-            let leave = Leave { channel: channel.clone(), epoch, user, since };
+            let (epoch, user, last_call) =
+                (entry.epoch, entry.user.clone(), entry.last_call.clone());
+            let leave = Leave { channel: channel.clone(), epoch, user, last_call, since };
             let is_orphaned = entry.phase == Phase::Orphaned;
             all.push(if is_orphaned { DueAction::Inherit(leave) } else { DueAction::Leave(leave) });
             if !entry.phase.is_leaving() {
@@ -379,7 +405,8 @@ impl Table {
         };
         let (namespace, topic) = (channel.namespace.to_string(), channel.topic.to_string());
         let user = entry.user.as_deref().map(str::to_owned);
-        Some(Record { namespace, topic, user, epoch: entry.epoch, state })
+        let last_call = entry.last_call.clone();
+        Some(Record { namespace, topic, user, last_call, epoch: entry.epoch, state })
     }
 
     pub(super) fn len(&self) -> usize {

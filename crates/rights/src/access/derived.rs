@@ -143,6 +143,15 @@ impl AccessPolicy {
         self.file.derived.get(id.as_str())?.handler.clone()
     }
 
+    /// The receiver of the calls for Rails' sockets.
+    pub fn cable_handler(&self, namespace: &Namespace) -> Option<Handler> {
+        let app = self.app_of(namespace.as_str())?;
+        let tenant = Some(namespace).filter(|it| app.default_namespace.as_ref() != Some(it));
+        Some(
+            self.app_handler(namespace.as_str())?.for_sockets(tenant, app.turbo.as_ref()?.requests),
+        )
+    }
+
     /// Checks the signatures of Pusher's or Turbo's clients. `None` if no app has this public key.
     pub fn verifier(&self, scheme: SignatureScheme, key: &str) -> Option<Verifier> {
         self.file.signing_apps.iter().find_map(|app| app.verifier(scheme, key))

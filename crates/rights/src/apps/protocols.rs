@@ -16,6 +16,8 @@ const PATTERNS_MAX: usize = 100;
 const KEY_LEN_MAX: usize = 64;
 /// Pusher and Reverb create secrets of 20 characters.
 const SECRET_LEN_MIN: usize = 16;
+const REFRESH_RATE: u32 = 25;
+const RAILS_REQUESTS: u32 = 3;
 /// The names of Pusher's cache channels begin with one of these.
 pub(super) const CACHE_PREFIXES: [&str; 4] =
     ["cache-", "private-cache-", "private-encrypted-cache-", "presence-cache-"];
@@ -36,6 +38,10 @@ pub(crate) struct ProtocolSettings {
     pub(crate) webhook_batch: usize,
     /// Whether Turbo's pages refresh themselves after a loss.
     pub(crate) refresh: bool,
+    /// The most pages that a node reports a loss to in a second.
+    pub(crate) refresh_rate: u32,
+    /// The most requests for sockets that a node sends to Rails at a time.
+    pub(crate) requests: usize,
 }
 
 #[derive(Deserialize)]
@@ -55,6 +61,8 @@ pub(super) struct RawPusher {
 pub(super) struct RawTurbo {
     #[serde(default)]
     refresh: bool,
+    refresh_rate: Option<Spanned<u32>>,
+    requests: Option<Spanned<u32>>,
     secret: Option<Spanned<String>>,
 }
 
@@ -116,7 +124,18 @@ impl Reader<'_> {
     }
 
     pub(super) fn turbo(&mut self, raw: &RawTurbo) -> ProtocolSettings {
-        ProtocolSettings { refresh: raw.refresh, ..self.with_secret(raw.secret.as_ref()) }
+        let mut positive = |name: &str, raw: Option<&Spanned<u32>>| {
+            let value = Some(*raw?.get_ref()).filter(|value| *value > 0);
+            self.check(raw?, value.ok_or_else(|| format!("{name} must be at least 1")))
+        };
+        let refresh_rate = positive("refresh_rate", raw.refresh_rate.as_ref());
+        let requests = positive("requests", raw.requests.as_ref());
+        ProtocolSettings {
+            refresh: raw.refresh,
+            refresh_rate: refresh_rate.unwrap_or(REFRESH_RATE),
+            requests: requests.unwrap_or(RAILS_REQUESTS) as usize,
+            ..self.with_secret(raw.secret.as_ref())
+        }
     }
 
     pub(super) fn occupancy(&mut self, raw: &[Spanned<String>], has_handler: bool) -> Vec<String> {

@@ -89,6 +89,13 @@ impl Positions {
         format!("id: {}\n", if id.len() <= ID_LEN_MAX { id.as_str() } else { TOO_LONG })
     }
 
+    /// Keeps `line` current in a stream of a single topic.
+    pub(super) fn note(&mut self, batch: &Batch) {
+        if let ([(_, own)], Some(position)) = (&mut self.0[..], batch.position()) {
+            *own = position.to_string();
+        }
+    }
+
     /// Completes the ids in the events of a batch. All streams of a single topic share the bytes.
     pub(super) fn with_all_positions(&mut self, batch: &Batch, events: Bytes) -> Bytes {
         if self.0.len() == 1 || batch.position().is_none() {
@@ -108,6 +115,11 @@ impl Positions {
         }
         own.into()
     }
+}
+
+/// Takes the positions away from a browser, so that it receives gaps if it reconnects.
+pub(super) fn lost() -> String {
+    format!("id: {TOO_LONG}\n\n")
 }
 
 /// Reports that a topic's messages since the client's position are not complete.

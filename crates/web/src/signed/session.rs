@@ -1,4 +1,4 @@
-//! Carries out the commands of a Pusher or Turbo page at the broker.
+//! The session of a Pusher or Turbo page at the broker.
 //!
 //! These pages can't resume a session. The presences of a lost connection linger, so a member who
 //! returns in that time does not leave.
@@ -14,9 +14,8 @@ use waxwing_broker::{
     Attachment, AuthContext, BrokerError, ClientEvent, ConnectRequest, EventEncoder, EventOptions,
     EventReceiver, PendingWatch, RequestKind, Requester, TrackRequest, UntrackRequest, Verb,
 };
-use waxwing_front::signed::{EventHead, Subscription};
 use waxwing_pubsub::{Batch, Copies};
-use waxwing_pusher::member_meta;
+use waxwing_pusher::{EventHead, Subscription, member_meta};
 use waxwing_replicator::Query;
 use waxwing_rights::signatures::Verifier;
 use waxwing_router::pace;
@@ -94,7 +93,7 @@ impl SignedSession {
         Ok(())
     }
 
-    fn attached(&self) -> Result<&Attachment, BrokerError> {
+    pub(super) fn attached(&self) -> Result<&Attachment, BrokerError> {
         self.attachment.as_ref().ok_or(BrokerError::Superseded)
     }
 

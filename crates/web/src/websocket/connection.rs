@@ -160,7 +160,7 @@ impl<C: SocketClient> Connection<C> {
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         let now = self.shared.deps.clock.now();
         if now >= self.ping_due {
-            if self.pause.is_some() || !self.client.may_receive() {
+            if self.pause.is_some() || !self.may_receive() {
                 // The node itself reads nothing.
                 self.heard = now;
             }
@@ -211,9 +211,13 @@ impl<C: SocketClient> Connection<C> {
         }
     }
 
+    fn may_receive(&self) -> bool {
+        self.client.may_receive() && (!self.client.must_read() || self.socket.output.is_empty())
+    }
+
     /// Waits until the client may send more, and has done so.
     fn poll_input(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
-        if !self.client.may_receive() {
+        if !self.may_receive() {
             return Poll::Pending;
         }
         // Compressed messages can cost far more than the bytes that were read.

@@ -68,6 +68,11 @@ pub(crate) trait SocketClient: Send + 'static {
     /// The connection reads nothing while this is `false`.
     fn may_receive(&self) -> bool;
 
+    /// Whether the connection also reads nothing while the client does not read its messages.
+    fn must_read(&self) -> bool {
+        false
+    }
+
     fn has_published(&self) -> bool;
 
     /// `Err` has the microseconds until the connection may read again.

@@ -109,8 +109,13 @@ fn leave_is_repeated_until_it_is_confirmed() {
     let mut last = Time::ZERO;
     while now.since(Time::ZERO) < Duration::from_secs(60) {
         let due = table.take_due(now, usize::MAX);
-        let leave =
-            Leave { channel: channel.clone(), epoch: 1, user: Some("ann".into()), since: at(0) };
+        let leave = Leave {
+            channel: channel.clone(),
+            epoch: 1,
+            user: Some("ann".into()),
+            last_call: None,
+            since: at(0),
+        };
         assert_eq!(due, [DueAction::Leave(leave)]);
         assert_eq!(table.failed(), usize::from(count > 0), "after {count} calls");
         assert!(!table.not_confirmed(&channel, 1, now, now));

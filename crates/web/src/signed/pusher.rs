@@ -1,4 +1,4 @@
-//! Connects a `SignedProtocol` with its WebSocket and its session.
+//! Connects Pusher's protocol with its WebSocket and its session.
 //!
 //! Invariants:
 //!
@@ -7,7 +7,6 @@
 //! - The end of the session is the end of the connection.
 
 use std::borrow::Cow;
-use std::marker::PhantomData;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -20,26 +19,22 @@ use waxwing_base::types::Time;
 use waxwing_broker::{
     BrokerError, DisconnectReason, EventEncoder, EventReceiver, GoAway, RequestKind, Welcome,
 };
-use waxwing_front::signed::{Command, EventHead, Reconnect, SignedProtocol, Subscription};
+use waxwing_front::signed::Reconnect;
 use waxwing_pubsub::mailbox::MailboxEntry;
+use waxwing_pusher::{Command, EventHead, PusherSocket, Subscription};
 use waxwing_replicator::Update;
 use waxwing_rights::signatures::Verifier;
 
 use super::session::SignedSession;
+use super::{DRAINING, NO_ROOM_PAUSE, OUTDATED, is_in_gap};
 use crate::WebInner;
 use crate::limits::{BATCH_BYTES_MAX, Rates};
 use crate::refusal::Refusal;
-use crate::session::PING;
-use crate::websocket::{LastFrames, PING_INTERVAL, SocketClient};
+use crate::websocket::{LastFrames, SocketClient};
 
-/// The time until the node closes a connection for which a quota or limit has no room. pusher-js
-/// returns after one second, and then requests all its signatures from the backend again.
-const NO_ROOM_PAUSE: Duration = Duration::from_secs(10);
-const OUTDATED: &str = "the app's secrets or public channels have changed";
-
-pub(super) struct SignedClient<P> {
+pub(super) struct PusherClient {
     shared: Arc<WebInner>,
-    protocol: P,
+    protocol: PusherSocket,
     verifier: Verifier,
     rates: Rates,
     /// `None` while `running` has it.
@@ -72,9 +67,9 @@ enum Outcome {
 
 const DONE: Outcome = Outcome::Reply(Bytes::new());
 
-struct Encoder<P>(PhantomData<fn() -> P>);
+struct Encoder;
 
-impl<P: SignedProtocol> EventEncoder for Encoder<P> {
+impl EventEncoder for Encoder {
     fn welcome(&self, _: &Welcome) -> Option<Bytes> {
         None
     }
@@ -84,14 +79,16 @@ impl<P: SignedProtocol> EventEncoder for Encoder<P> {
     }
 
     fn presence(&self, update: &Update) -> Option<Bytes> {
-        P::presence(update)
+        PusherSocket::presence(update)
     }
 }
 
-impl<P: SignedProtocol> SignedClient<P> {
-    const ENCODER: &'static dyn EventEncoder = &Encoder::<P>(PhantomData);
-
-    pub(super) fn new(shared: Arc<WebInner>, protocol: P, session: SignedSession) -> Self {
+impl PusherClient {
+    pub(super) fn new(
+        shared: Arc<WebInner>,
+        protocol: PusherSocket,
+        session: SignedSession,
+    ) -> Self {
         Self {
             rates: Rates::new(&shared.deps.limits.get(), shared.deps.clock.now()),
             output: Some(protocol.welcome()),
@@ -107,12 +104,6 @@ impl<P: SignedProtocol> SignedClient<P> {
         }
     }
 
-    /// Whether the app's secrets or public channels have changed since the page connected.
-    fn is_outdated(&self) -> bool {
-        let policy = self.shared.deps.authenticator.policy();
-        policy.is_none_or(|policy| !policy.still_grants(&self.verifier.backend_grant()))
-    }
-
     fn run<F>(&mut self, command: impl FnOnce(Box<SignedSession>) -> F)
     where
         F: Future<Output = (Box<SignedSession>, Outcome)> + Send + 'static,
@@ -126,8 +117,8 @@ impl<P: SignedProtocol> SignedClient<P> {
         match command {
             Command::Reply(reply) => self.send(reply),
             Command::Close(frames) => return Err(LastFrames(frames)),
-            Command::Refuse { .. } if self.is_outdated() => {
-                return Err(LastFrames(P::close(Reconnect::AtOnce, OUTDATED)));
+            Command::Refuse { .. } if self.shared.is_outdated(&self.verifier) => {
+                return Err(LastFrames(PusherSocket::close(Reconnect::AtOnce, OUTDATED)));
             }
             Command::Refuse { topic, reason, reply } => {
                 session.note_refusal(RequestKind::Join, &topic, &reason.into());
@@ -135,7 +126,7 @@ impl<P: SignedProtocol> SignedClient<P> {
                 self.send(reply);
             }
             Command::SignIn { user, reply } => self.run(|mut session| async move {
-                let opened = session.open(Some(&user), Self::ENCODER).await;
+                let opened = session.open(Some(&user), &Encoder).await;
                 (session, opened.map_or_else(Outcome::NotOpened, |()| Outcome::Reply(reply)))
             }),
             Command::Subscribe(subscription) => self.subscribe(subscription),
@@ -159,7 +150,7 @@ impl<P: SignedProtocol> SignedClient<P> {
         self.run(|mut session| async move {
             // Laravel's pages don't sign in. Their first presence channel names the user.
             let user = subscription.member.as_ref().filter(|_| !session.has_user());
-            if let Err(error) = session.open(user.map(|(id, _)| &**id), Self::ENCODER).await {
+            if let Err(error) = session.open(user.map(|(id, _)| &**id), &Encoder).await {
                 return (session, Outcome::NotOpened(error));
             }
             let refusal = session.subscribe(&subscription).await.err();
@@ -181,7 +172,7 @@ impl<P: SignedProtocol> SignedClient<P> {
         if !self.rates.take_event(&deps.limits.get(), deps.clock.now()) {
             let refusal = Refusal::too_many_events();
             session.note_refusal(RequestKind::Publish, &head.topic, &refusal);
-            return Some(Command::Reply(P::publish_failed(
+            return Some(Command::Reply(PusherSocket::publish_failed(
                 refusal.status.as_u16(),
                 &refusal.message,
             )));
@@ -207,7 +198,7 @@ impl<P: SignedProtocol> SignedClient<P> {
             Outcome::Close(last) => return Err(last),
             // The next connection has new signatures, and may reach a node with room.
             Outcome::NotOpened(error) => return self.close_for_retry("", &error.into()),
-            // These clients repeat a subscribe only on a new connection.
+            // Pusher's clients repeat a subscribe only on a new connection.
             Outcome::NotSubscribed(topic, it) if it.status == StatusCode::SERVICE_UNAVAILABLE => {
                 return self.close_for_retry(&topic, &it);
             }
@@ -217,7 +208,7 @@ impl<P: SignedProtocol> SignedClient<P> {
             }
             Outcome::NotPublished(topic, refusal) => {
                 self.shared.log_signed_refusal(&topic, &refusal);
-                P::publish_failed(refusal.status.as_u16(), &refusal.message)
+                PusherSocket::publish_failed(refusal.status.as_u16(), &refusal.message)
             }
         };
         self.send(reply);
@@ -226,7 +217,7 @@ impl<P: SignedProtocol> SignedClient<P> {
 
     fn close_for_retry(&mut self, topic: &str, refusal: &Refusal) -> Result<(), LastFrames> {
         self.shared.log_signed_refusal(topic, refusal);
-        let last = LastFrames(P::close(Reconnect::Later, &refusal.message));
+        let last = LastFrames(PusherSocket::close(Reconnect::Later, &refusal.message));
         if refusal.status != StatusCode::TOO_MANY_REQUESTS {
             return Err(last);
         }
@@ -259,19 +250,7 @@ impl<P: SignedProtocol> SignedClient<P> {
     }
 }
 
-impl<P: SignedProtocol> SocketClient for SignedClient<P> {
-    const PING_INTERVAL: Duration = match P::HEARTBEAT {
-        Some(interval) => interval,
-        None => PING_INTERVAL,
-    };
-
-    fn ping(&self, silence: Duration) -> Bytes {
-        let heartbeat = P::heartbeat(self.shared.deps.clock.unix_ms() / 1_000);
-        // Pages answer only the pings of the WebSocket protocol.
-        let needs_pong = silence + Self::PING_INTERVAL >= PING_INTERVAL;
-        if needs_pong { [heartbeat, PING].concat().into() } else { heartbeat }
-    }
-
+impl SocketClient for PusherClient {
     fn receive(&mut self, message: &Bytes, _: bool) -> Result<(), LastFrames> {
         let command =
             match self.protocol.receive(message, self.shared.deps.limits.get().web_channels) {
@@ -328,12 +307,11 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
         let mut runs: SmallVec<Cow<'_, Bytes>, 64> = SmallVec::with_capacity(entries.len());
         for entry in &*entries {
             match entry {
-                MailboxEntry::Batch(batch) => self.protocol.messages(batch, |run| runs.push(run)),
+                MailboxEntry::Batch(batch) => runs.push(PusherSocket::messages(batch)),
                 MailboxEntry::Event(run) => runs.push(Cow::Borrowed(run)),
-                MailboxEntry::Gap(gap) => runs.push(Cow::Owned(self.protocol.gap(|topic| {
-                    gap.topics.is_empty()
-                        || gap.topics.iter().any(|it| it.name() == topic.as_bytes())
-                }))),
+                MailboxEntry::Gap(gap) => {
+                    runs.push(Cow::Owned(self.protocol.gap(|it| is_in_gap(gap, it))))
+                }
                 // Pages have no patterns, and only send queues have the last two.
                 MailboxEntry::Match(_)
                 | MailboxEntry::InterestBarrier(_)
@@ -344,21 +322,15 @@ impl<P: SignedProtocol> SocketClient for SignedClient<P> {
     }
 
     fn ended(&mut self, reason: &DisconnectReason) -> Result<(), LastFrames> {
-        Err(LastFrames(match reason {
-            DisconnectReason::Revoked if self.is_outdated() => P::close(Reconnect::Later, OUTDATED),
-            DisconnectReason::Revoked => {
-                P::close(Reconnect::Never, "the backend has ended the connections of this user")
-            }
-            DisconnectReason::ClosedByNode(why) => P::close(Reconnect::AtOnce, why),
-            other => P::close(Reconnect::Later, &other.to_string()),
-        }))
+        let (next, message) = self.shared.after_end(&self.verifier, reason);
+        Err(LastFrames(PusherSocket::close(next, &message)))
     }
 
     fn bad_frame(message: &str) -> Bytes {
-        P::bad_frame(message)
+        PusherSocket::bad_frame(message)
     }
 
     fn drained() -> LastFrames {
-        LastFrames(P::close(Reconnect::AtOnce, "this node is draining"))
+        LastFrames(PusherSocket::close(Reconnect::AtOnce, DRAINING))
     }
 }
