@@ -5,6 +5,7 @@ require "tmpdir"
 require_relative "helper"
 
 class GeneratorTest < Minitest::Test
+  LAYOUT = "app/views/layouts/application.html.erb"
   FILES = {
     ".env" => "APP_URL=http://localhost:8000\n",
     "waxwing.app.toml" => "# Größe\n[[app]]\nname = \"shop\"\n\n[[app.rule]]\npattern = \"a\"\n",
@@ -27,8 +28,10 @@ class GeneratorTest < Minitest::Test
     "config/application.rb" => "module Shop\n  class Application < Rails::Application\n",
     "config/environments/production.rb" => "  config.active_job.queue_adapter = :solid_queue\n",
     "config/environments/test.rb" => "  config.active_job.queue_adapter = :test\n",
-    "app/channels/application_cable/connection.rb" => "class Connection\nend\n",
-    "app/views/layouts/application.html.erb" => "<html>\n  <head>\n  </head>\n</html>\n"
+    "config/routes.rb" => "Rails.application.routes.draw do\n  get \"*all\"\nend\n",
+    "app/channels/application_cable/connection.rb" => "class Connection\n  def connect\n",
+    "app/channels/room_channel.rb" => "stream_from \"room:\#{id}\" # as others do\n",
+    LAYOUT => "<html>\n  <head>\n    <%= javascript_include_tag :all %>\n  </head>\n</html>\n"
   }.freeze
 
   # Returns the files and the lines "todo" of the first run.
@@ -49,22 +52,29 @@ class GeneratorTest < Minitest::Test
   end
 
   def test_new_application_gets_all_edits
-    files, = install
+    files, todo = install
+    refute_match(/channels|#{LAYOUT}|routes/o, todo)
     assert_equal({ "development" => "waxwing", "test" => "test", "production" => "waxwing" },
                  YAML.safe_load(files["config/cable.yml"]).transform_values { _1.values.join })
     { ".env" => /:3000$/,
-      "waxwing.app.toml" => /"shop"\npull_jobs = true.*\[app.turbo\]\nrefresh/m,
+      "waxwing.app.toml" => /"shop"\npull_jobs.*\nhandler.*turbo\]\nrefresh.*"\*"\nhistory/m,
+      "config/routes.rb" => /draw do\n  mount Waxwing::Endpoint/,
       "config/application.rb" => /Application\n    config.active_job.queue_adapter = :waxwing/,
       "config/environments/production.rb" => /\A  # config/,
       "config/environments/test.rb" => /\A  config/,
-      "app/views/layouts/application.html.erb" => %r{meta_tag %>\n  </head>} }
+      LAYOUT => /<head>\n    <%= action_cable_meta_tag %>\n/ }
       .each { |name, pattern| assert_match pattern, files[name] }
   end
 
   def test_each_omitted_edit_is_named
-    layout = "app/views/layouts/application.html.erb"
-    [["waxwing.app.toml", nil, "waxwing init"], [layout, nil, "action_cable_meta_tag"],
-     ["waxwing.app.toml", "[[app]]\n[[app]]\n", "pull_jobs"], [layout, "<p>", layout],
+    channel = "app/channels/room_channel.rb"
+    [["waxwing.app.toml", nil, "waxwing init"], [LAYOUT, nil, "action_cable_meta_tag"],
+     ["waxwing.app.toml", "[[app]]\n[[app]]\n", "pull_jobs"], [LAYOUT, "<p>", LAYOUT],
+     [LAYOUT, "<head>\n<script></script><%= action_cable_meta_tag if a %>", "before the scripts"],
+     ["config/routes.rb", nil, "Waxwing::Endpoint"], [".env", nil, "handler"],
+     ["waxwing.app.toml", "[[app]]\n[app.turbo]\n", "refresh = true"],
+     [channel, "\nstream_from \"a\" do |message|", "#{channel}:2: a stream"],
+     [channel, "stream_for(room) { transmit _1 }", "block"], [channel, "Thread.new {}", "thread"],
      ["config/cable.yml", "production: &live\n  adapter: redis\n", "for production"],
      ["config/application.rb", "", "queue_adapter = :waxwing"],
      ["config/environments/staging.rb", "config.active_job.queue_adapter = pick(\n)", "staging"],
@@ -72,13 +82,11 @@ class GeneratorTest < Minitest::Test
       .each { |name, text, advice| assert_includes install(name => text).last, advice }
   end
 
-  def test_login_check_keeps_action_cable
-    { "application_cable/connection.rb" => "  def connect\n", "room_channel.rb" => "" }
-      .each do |name, text|
-      files, todo = install("app/channels/#{name}" => text)
-      assert_equal FILES["config/cable.yml"], files["config/cable.yml"]
-      assert_includes todo, name
-    end
+  def test_meta_tag_moves_before_the_scripts
+    script = "  <script></script>\n"
+    tag = "  <%= action_cable_meta_tag %>\n"
+    files, = install(LAYOUT => "<head>\n#{script}#{tag}</head>")
+    assert_equal "<head>\n#{tag}#{script}</head>", files[LAYOUT]
   end
 
   def test_other_database_keeps_its_adapter

@@ -8,7 +8,7 @@ module Waxwing
     #
     # Invariants: a second run changes nothing, and each edit that is left out has a line "todo".
     class InstallGenerator < ::Rails::Generators::Base
-      desc "Sends Turbo Streams and Active Job's jobs through Waxwing. Run `waxwing init` first."
+      desc "Moves Action Cable's sockets and Active Job to Waxwing. Run `waxwing init` first."
 
       APP_FILE = "waxwing.app.toml"
       LAYOUT = "app/views/layouts/application.html.erb"
@@ -16,7 +16,18 @@ module Waxwing
       # A line that sets the adapter, and no other statement.
       ADAPTER_LINE = /^([ \t]*)(config\.active_job\.queue_adapter\s*=[ \t]*[:"']\w+["']?
                       (?:[ \t]+(?:if|unless)\b[^;\n]*|[ \t]*\#.*)?)[ \t]*(?=\r?$)/x
-      private_constant :APP_FILE, :LAYOUT, :ADAPTER, :ADAPTER_LINE
+      ROUTE = 'mount Waxwing::Endpoint.new, at: "/waxwing"'
+      HANDLER = 'handler = "${APP_URL}/waxwing"'
+      META_TAG = "<%= action_cable_meta_tag %>"
+      # Code of channels that needs the socket in its own process, with its replacement.
+      UNSUPPORTED = {
+        /\bstream_(from|for|or_reject_for)\b.*(\sdo\b|\)\s*\{|->|[(,]\s*&|\b(lambda|proc)\b)/ =>
+          "a stream can't have a block; broadcast the final message",
+        /\bThread\.(new|start)\b/ => "a thread can't reach the socket; use periodically, or a job",
+        /\bserver\.connections\b/ => "Rails has no list of the sockets; store who is connected"
+      }.freeze
+      private_constant :APP_FILE, :LAYOUT, :ADAPTER, :ADAPTER_LINE, :ROUTE, :HANDLER, :META_TAG,
+                       :UNSUPPORTED
 
       def check_direction
         raise Thor::Error, "Revert the edits with version control." if behavior == :revoke
@@ -32,23 +43,12 @@ module Waxwing
       def install_streams
         return todo("config/cable.yml is missing, so Turbo Streams stay as they are") unless cable
 
-        if (file = channel_file)
-          return todo("#{file} needs Ruby, so the sockets stay with Rails; see \"Keep Action " \
-                      "Cable\" in the recipe")
-        end
-
         edit("config/cable.yml") { adapt(adapt(_1, "development"), "production") }
-        edit(LAYOUT, "add <%= action_cable_meta_tag %> to the head of your layouts") do |text|
-          next text if text.include?("action_cable_meta_tag")
-
-          text.dup.sub!(%r{^([ \t]*)</head>}, "\\1  <%= action_cable_meta_tag %>\n\\0")
-        end
-        edit_app_file("add [app.turbo] with refresh = true") do |text|
-          next text if text.match?(/^\s*(\[app\.turbo\]|turbo\s*[=.])/)
-
-          "#{text.chomp}\n\n[app.turbo]\n#{'refresh = true'.ljust(36)}" \
-            "# a page that loses updates refreshes itself; needs Turbo 8\n"
-        end
+        add_meta_tag
+        add_route
+        add_handler
+        turn_on_streams
+        list_unsupported_code
       end
 
       def install_jobs
@@ -60,8 +60,7 @@ module Waxwing
         edit_app_file("add pull_jobs = true to [[app]]") do |text|
           next text if text.match?(/^\s*pull_jobs\s*=/)
 
-          line = "#{'pull_jobs = true'.ljust(36)}# bin/rails waxwing:work takes the jobs\n"
-          text.dup.sub!(/^\s*\[\[app\]\].*\n(name\b.*\n)?/) { "#{_1}#{line}" }
+          with_setting(text, setting("pull_jobs = true", "bin/rails waxwing:work takes the jobs"))
         end
         set_adapter
         return unless read("config/recurring.yml")&.match?(/^[^#\n]*\bschedule:/)
@@ -76,6 +75,69 @@ module Waxwing
       end
 
       private
+
+      # Action Cable's client must load after the tag's script.
+      def add_meta_tag
+        edit(LAYOUT, "put #{META_TAG} before the scripts of your layouts") do |text|
+          tag = text.index("action_cable_meta_tag")
+          next text if tag && !text[0, tag].match?(/<script|javascript_\w+/)
+
+          text = text.sub(/^[ \t]*#{META_TAG}[ \t]*\r?\n/o, "")
+          next if text.include?("action_cable_meta_tag")
+
+          head = /^([ \t]*)<head(\s.*)?>\s*?\n([ \t]*<meta charset.*\n)?/
+          text.sub!(head, "\\0\\1  #{META_TAG}\n")
+        end
+      end
+
+      def add_route
+        routes = files("config/routes{.rb,/**/*.rb}")
+        return if routes.any? { read(_1).match?(/^[^#\n]*Waxwing::Endpoint/) }
+
+        edit("config/routes.rb", "add #{ROUTE}") do |text|
+          text.dup.sub!(/^([ \t]*)\S*routes\.draw do[ \t]*(#.*)?\r?\n/, "\\0\\1  #{ROUTE}\n\n")
+        end
+      end
+
+      def add_handler
+        edit_app_file("add #{HANDLER} to [[app]]") do |text|
+          # The `handler` of a rule is a list.
+          next text if text.match?(/^\s*handler\s*=\s*["']/)
+          next unless "#{text}#{read('.env')}".match?(/^[^#\n]*APP_URL/)
+
+          with_setting(text, setting(HANDLER, "runs the connection class and the channels"))
+        end
+      end
+
+      def turn_on_streams
+        edit_app_file("add [app.turbo] with refresh = true, and a rule with history") do |text|
+          unless text.match?(/^\s*(\[app\.turbo\]|turbo\s*[=.])/)
+            refresh = setting("refresh = true", "a page that loses updates reloads; needs Turbo 8")
+            text = "#{text.chomp}\n\n[app.turbo]\n#{refresh}"
+          end
+          todo("set refresh = true in [app.turbo]") unless text.match?(/^[^#\n]*refresh\s*=/)
+          next text if text.match?(/^\s*pattern\s*=\s*["']\*["']/)
+
+          history = setting('history = "100 5m"', "a page receives the updates that it has missed")
+          "#{text.chomp}\n\n[[app.rule]]\npattern = \"*\"\n#{history}"
+        end
+      end
+
+      def list_unsupported_code
+        files("app/channels/**/*.rb").each do |file|
+          read(file).each_line.with_index(1) do |line, number|
+            code = line.sub(/(^|\s)#(?!\{).*/, "")
+            _, advice = UNSUPPORTED.find { |pattern, _| code.match?(pattern) }
+            todo("#{file}:#{number}: #{advice}") if advice
+          end
+        end
+      end
+
+      def setting(line, comment) = "#{line.ljust(36)}# #{comment}\n"
+
+      def with_setting(text, line)
+        text.dup.sub!(/^\s*\[\[app\]\].*\n(name\b.*\n)?/) { "#{_1}#{line}" }
+      end
 
       def set_adapter
         edit("config/application.rb", "add #{ADAPTER}") do |text|
@@ -119,13 +181,6 @@ module Waxwing
       end
 
       def cable = read("config/cable.yml")
-
-      # The first file with code that nodes would skip.
-      def channel_file
-        files("app/channels/**/*.rb").find do |file|
-          !file.include?("/application_cable/") || read(file).match?(/^\s*def\s/)
-        end
-      end
 
       def edit_app_file(advice)
         unless read(APP_FILE)
