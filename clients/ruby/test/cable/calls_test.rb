@@ -182,6 +182,8 @@ class CallsTest < Minitest::Test
     { "stream_from('a') { 1 }" => /final message/, "stream_for('a', -> { 1 })" => /final message/,
       "@user = CableUser.new" => /@user of CodeChannel has an unsaved CableUser.*keep an id/,
       "@users = [CableUser.all]" => /@users.*keep an id/, "@a = 'a' * 40_000" => /the cache/,
+      "2.times { transmit({ a: 'a' * 300_000 }) }" => /fetch the data/,
+      "ActionCable.server.restart" => /drain the nodes/,
       "ActionCable.server.connections" => /remote_connections/,
       "connection.subscriptions.identifiers" => /variable of the connection/,
       "start_periodic_timer(-> {}, every: 1)" => /periodically/ }.each do |code, advice|

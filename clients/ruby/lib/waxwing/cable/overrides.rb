@@ -110,8 +110,14 @@ module Waxwing
                        "connect and disconnect")
         end
 
-        # Rails calls this before each reload.
+        # Rails calls this before each reload, and some applications do after a fork.
         def restart
+          if waxwing?
+            advice = "use remote_connections, or drain the nodes"
+            Cable.refuse("ActionCable.server.restart", advice) if Socket.current
+            is_reload = !::Rails.configuration.cache_classes
+            logger.warn("waxwing: restart closes no socket; #{advice}") unless is_reload
+          end
           Thread.current[:waxwing_restart] = true
           super
         ensure

@@ -21,6 +21,8 @@ module Waxwing
       # The frames that the node sends, each with the status that requests it.
       STATUSES = { "welcome" => "ok", "confirm_subscription" => "ok",
                    "reject_subscription" => "rejected" }.freeze
+      # Nodes read 1 MiB of a request's answers.
+      FRAME_BYTES_MAX = 512 << 10
 
       def self.current = Thread.current[:waxwing_socket]
 
@@ -35,6 +37,7 @@ module Waxwing
         @state = State.new
         @answer = { status: %w[connect subscribe].include?(@command) ? "failed" : "ok" }
         @frames = []
+        @frame_bytes = 0
         @unloaded = {}
         @initial = {}.compare_by_identity
         @streams = []
@@ -46,7 +49,7 @@ module Waxwing
         Thread.current[:waxwing_socket] = self
         guard { @command == "connect" ? connect : resume }
         if @is_stale && !@answer[:close]
-          transmit(type: "disconnect", reason: "server_restart", reconnect: true)
+          @frames << { type: "disconnect", reason: "server_restart", reconnect: true }
           close
         end
         @frames.empty? ? @answer : @answer.merge(frames: @frames)
@@ -70,7 +73,12 @@ module Waxwing
         Cable.refuse("transmit from a thread", "broadcast to a stream") if @frames.frozen?
         return unless alive?
 
-        frame = JSON.parse(frame.is_a?(String) ? frame : ::ActiveSupport::JSON.encode(frame))
+        text = frame.is_a?(String) ? frame : ::ActiveSupport::JSON.encode(frame)
+        if @frame_bytes + text.bytesize > FRAME_BYTES_MAX
+          Cable.refuse("transmit with over 512 KiB in one call", "let the page fetch the data")
+        end
+        @frame_bytes += text.bytesize
+        frame = JSON.parse(text)
         status = STATUSES[frame["type"]] if frame.is_a?(Hash)
         status ? @answer[:status] = status : @frames << frame
       end
@@ -108,6 +116,7 @@ module Waxwing
 
       # `initialize` runs in each call, so its objects need no packing.
       def note_initial(object)
+        @newest = object
         object.instance_variables.each { @initial[object.instance_variable_get(_1)] = true }
       end
 
@@ -136,7 +145,7 @@ module Waxwing
       def leaving? = %w[unsubscribe disconnect].include?(@command)
       def identifier?(name) = @connection.identifiers.any? { name == "@#{_1}" }
       def channel = @channels&.fetch(@identifier, nil)
-      def rejected? = channel.send(:subscription_rejected?)
+      def rejected? = @newest != @connection && @newest.send(:subscription_rejected?)
       def streams = channel ? channel.send(:streams).keys : []
       def periods(channel) = channel.class.periodic_timers.map { (_2[:every].to_f * 1000).ceil }
 
@@ -281,8 +290,9 @@ module Waxwing
       end
 
       def save_channel
-        return unless channel
+        # Rails sends no rejection if `unsubscribed` fails.
         return @answer[:status] = "rejected" if subscribing? && rejected?
+        return unless channel
 
         is_saved = guard do
           changed = channel.params == params(@identifier) ? [] : [:@params]
