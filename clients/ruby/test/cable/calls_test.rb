@@ -64,7 +64,7 @@ class CallsTest < Minitest::Test
   def connect(code = "", query: "", **headers)
     headers = { host: "shop.test", origin: "http://shop.test", cookie: @cookie, **headers }
     call("connect", url: "/cable/shop?#{{ code: }.to_query}#{query}", headers: headers.compact,
-                    address: "203.0.113.9", secure: false)
+                    address: "10.0.0.9", secure: false)
   end
 
   def subscribe(code = "", channel: "CodeChannel", **params)
@@ -120,7 +120,7 @@ class CallsTest < Minitest::Test
   def test_later_calls_have_the_request
     connect("x-forwarded-for": "198.51.100.1")
     subscribe
-    assert_equal ["203.0.113.9", @user.id, true],
+    assert_equal ["10.0.0.9", @user.id, true],
                  value("[connection.send(:request).remote_ip, connection.send(:cookies)" \
                        ".signed[:user], connection.env.key?('login')]")
     perform("logger.info('hello')")
