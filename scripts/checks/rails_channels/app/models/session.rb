@@ -1,0 +1,3 @@
+class Session < ActiveRecord::Base
+  belongs_to :user
+end

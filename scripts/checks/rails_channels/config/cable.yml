@@ -1,0 +1,2 @@
+production:
+  adapter: <%= ENV.fetch("ADAPTER") %>
