@@ -13,7 +13,9 @@ module Waxwing
       CIPHER = "aes-256-gcm"
       IV_BYTES = 12
       TAG_BYTES = 16
-      private_constant :CIPHER, :IV_BYTES, :TAG_BYTES
+      # Nodes accept addresses of up to 8 KiB.
+      COOKIES_MAX = 5900
+      private_constant :CIPHER, :IV_BYTES, :TAG_BYTES, :COOKIES_MAX
 
       @lifetime = 60
 
@@ -23,6 +25,10 @@ module Waxwing
 
         # `site` is a scheme with a host. `cookies` is the value of the header.
         def issue(site, cookies)
+          if cookies.to_s.bytesize > COOKIES_MAX
+            ::Rails.logger.error("waxwing: a page has over #{COOKIES_MAX} bytes of cookies, so " \
+                                 "its socket may not open; serve the nodes on the site's host")
+          end
           cipher = OpenSSL::Cipher.new(CIPHER).encrypt
           cipher.key = key
           iv = cipher.random_iv
