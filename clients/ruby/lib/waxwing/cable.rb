@@ -16,10 +16,15 @@ module Waxwing
       # After this, the node queues the other calls again, and Puma's thread serves pages.
       SECONDS_MAX = 0.05
       BYTES_MAX = 256 << 10
+      # The most bytes that broadcasts add to the answers of earlier calls.
+      ECHO_BYTES_MAX = 128 << 10
+
+      def self.current = Thread.current[:waxwing_batch]
 
       def initialize(env)
         @port = env["HTTP_HOST"].to_s[/:\d+\z/]
-        @bytes = 0
+        @bytes = @echo_bytes = 0
+        @sockets = []
       end
 
       def answer(call)
@@ -29,16 +34,38 @@ module Waxwing
         @began ||= now
         return { status: "again" } if now - @began > SECONDS_MAX || @bytes > BYTES_MAX
 
-        Executor.wrap { Socket.new(call, @port).answer }.tap { @bytes += Codec.dump(_1).bytesize }
+        Thread.current[:waxwing_batch] = self
+        @sockets << Socket.new(call, @port)
+        Executor.wrap { @sockets.last.answer }.tap { @bytes += Codec.dump(_1).bytesize }
       rescue Exception => e # rubocop:disable Lint/RescueException
         Cable.report(e)
         { status: "failed" }
+      ensure
+        Thread.current[:waxwing_batch] = nil
+      end
+
+      # The node subscribes after the last call, so it would miss a broadcast to a new stream.
+      def broadcasted(event)
+        stream, message, coder = event.values_at(:broadcasting, :message, :coder)
+        sockets = @sockets.select { _1.starts?(stream) }
+        return if sockets.empty? || event[:exception]
+
+        text = coder ? coder.encode(message) : message
+        message = Codec.plain(JSON.parse(text), 0)
+        sockets.each do |socket|
+          next socket.echo(message) if socket == @sockets.last
+
+          @echo_bytes += text.bytesize + socket.identifier.bytesize
+          @echo_bytes > ECHO_BYTES_MAX ? socket.reconnect : socket.echo(message)
+        end
+      rescue JSON::ParserError, SettingError
+        nil
       end
     end
 
     class << self
       # Whether the application has code in its connection class, or a channel class.
-      def classes? = !classes.name.nil?
+      def classes? = !classes.first_with_code.nil?
 
       # Whether the application's code decides who may receive Turbo's streams.
       def checked? = classes.checked?
@@ -55,7 +82,7 @@ module Waxwing
       end
 
       # Raises the error for code that needs the socket in Rails' process.
-      def refuse(subject, advice)
+      def unsupported!(subject, advice)
         raise Error.new("#{subject} can't work, because the nodes hold the sockets",
                         code: "unsupported", hint: advice)
       end

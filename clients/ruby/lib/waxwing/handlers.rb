@@ -76,12 +76,18 @@ module Waxwing
         is_list ? Codec.objects_of(body.b).flat_map { rows(_1, false) } : [nil]
       end
 
+      # A page chooses its tenant in the address, and Action Cable's classes can't check that.
+      def foreign?(call, row)
+        Tenant.only ? call.namespace != Tenant.only : call.type == "cable" && row["tenant"]
+      end
+
       # Refuses a page, and lets a job wait for another attempt.
       def foreign(call)
         text = "this process serves only the tenant #{Tenant.only}"
         return refuse("other_tenant", text).merge(error: text) unless call.type == "cable"
 
-        warn("waxwing: a socket of #{call.namespace} is refused: #{text}")
+        warn("waxwing: a socket of #{call.namespace} is refused; route its calls to processes " \
+             "with that namespace in config/cable.yml")
         { status: "failed" }
       end
 
@@ -98,7 +104,7 @@ module Waxwing
 
         call = Call.new(**row.transform_keys(&:to_sym).slice(*Call.members))
         call.payload = payload(row)
-        return foreign(call) if Tenant.only && call.namespace != Tenant.only
+        return foreign(call) if foreign?(call, row)
 
         result = Tenant.with(call.namespace) { Trace.with(call.traceparent) { yield call } }
         return result if result.is_a?(Hash)

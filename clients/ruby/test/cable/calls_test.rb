@@ -55,7 +55,7 @@ class CallsTest < Minitest::Test
   # Keeps the states of the answer, as the node does.
   def call(command, **members)
     row = { command:, connection: @connection, identifier: @identifier, state: @state, **members }
-    post([row.compact]).first.tap do |answer|
+    post([row.compact.merge(@members.to_h)]).first.tap do |answer|
       @connection = answer.fetch("connection", @connection)
       @state = answer.fetch("state", @state)
     end
@@ -106,6 +106,7 @@ class CallsTest < Minitest::Test
     { { origin: "http://other.test" } => "rejected", { origin: nil } => "rejected",
       { origin: "https://shop.test" } => "rejected", { blocked: "1" } => "rejected",
       { origin: "https://shop.test", "x-forwarded-proto": "https" } => "ok",
+      { host: "shop.test:7403" } => "ok",
       { host: "shop.test:7403", origin: "http://shop.test:3000" } => "ok",
       { host: "shop.test:7403", origin: "http://shop.test:4000" } => "rejected",
       { query: "&#{Waxwing::Pages.const_get(:Token)::PARAMETER}=old" } => "rejected" }
@@ -145,11 +146,33 @@ class CallsTest < Minitest::Test
       "stop_all_streams" => [] }.each { assert_equal [_2], [perform(_1)["streams"]], _1 }
   end
 
-  def test_broadcast_to_new_stream_becomes_a_frame
+  def test_broadcast_to_new_stream_is_echoed
     send = ->(name) { "ActionCable.server.broadcast('#{name}', { to: '#{name}' })" }
-    answer = subscribe("stream_from 'a'; #{send['a']}; #{send['b']}")
-    assert_equal [{ "to" => "a" }], messages(answer)
-    assert_empty messages(perform(send["a"]))
+    echoes = subscribe("stream_from 'a'; #{send['a']}; #{send['b']}")["echoes"]
+    assert_equal [{ "identifier" => @identifier, "message" => { "to" => "a" } }], echoes
+    assert_equal({ "status" => "ok" }, perform(send["a"]))
+    assert_equal({ "status" => "rejected" }, subscribe("stream_from 'a'; #{send['a']}; reject"))
+  end
+
+  def test_broadcast_reaches_earlier_calls_of_its_list
+    connect
+    { 1 => [1, nil], 200_000 => [nil, [STALE]] }.each do |size, expected|
+      rows = ["stream_from 'a'", "ActionCable.server.broadcast('a', 'a' * #{size})"].map do |code|
+        { command: "subscribe", connection: @connection,
+          identifier: { channel: "CodeChannel", code: }.to_json }
+      end
+      first, = Process.stub(:clock_gettime, 1) { post(rows) }
+      assert_equal expected, [first["echoes"]&.size, first["frames"]]
+    end
+  end
+
+  def test_process_serves_only_its_tenant
+    tenant = Waxwing.const_get(:Tenant)
+    { [nil, nil] => "ok", [nil, "a"] => "failed", %w[a a] => "ok", ["a", nil] => "failed",
+      %w[a b] => "failed" }.each do |(own, name), status|
+      @members = { tenant: name, namespace: name || "default" }
+      capture_io { tenant.stub(:only, own) { assert_equal status, connect["status"], [own, name] } }
+    end
   end
 
   def test_rejected_channel_unsubscribes_at_once
@@ -188,7 +211,8 @@ class CallsTest < Minitest::Test
       "connection.subscriptions.identifiers" => /variable of the connection/,
       "start_periodic_timer(-> {}, every: 1)" => /periodically/ }.each do |code, advice|
       LOG.string = +""
-      assert_equal ["failed", nil], subscribe(code).values_at("status", "streams"), code
+      status = code.start_with?("@") ? "rejected" : "failed"
+      assert_equal [status, nil], subscribe(code).values_at("status", "streams"), code
       assert_match advice, LOG.string
     end
     assert_equal "failed", subscribe("stream_from 'a'", channel: "FilterChannel")["status"]

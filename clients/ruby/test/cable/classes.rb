@@ -11,9 +11,11 @@ end
 
 EVENTS = [] # rubocop:disable Style/MutableConstant
 
+# Some gems do this.
+ActionCable::Connection::Base.identified_by :current_user
+
 module ApplicationCable
   class Connection < ActionCable::Connection::Base
-    identified_by :current_user
     rescue_from(ZeroDivisionError) { EVENTS << [:rescued, @current_user.name] }
     try(:around_command) do |_, command|
       Current.user = @visits

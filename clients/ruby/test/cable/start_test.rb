@@ -33,7 +33,10 @@ class StartTest < Minitest::Test
 
   def test_classes_decide_address_and_key
     patch = "Shop.config.after_initialize { Turbo::StreamsChannel.before_subscribe { reject } }"
-    { connection("") => "#{PLAIN} plain", CHANNEL => "#{CLASSES} plain",
+    hook = "ActiveSupport.on_load(:action_cable_connection) do\n" \
+           "prepend(Module.new { def handle_open = close })\nend"
+    { { "config/initializers/cable.rb" => hook } => "#{CLASSES} checked",
+      connection("") => "#{PLAIN} plain", CHANNEL => "#{CLASSES} plain",
       connection("def disconnect = nil") => "#{CLASSES} plain",
       connection("def connect = nil") => "#{CLASSES} checked",
       { "config/initializers/turbo.rb" => patch } => "#{CLASSES} checked" }

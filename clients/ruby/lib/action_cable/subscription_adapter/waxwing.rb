@@ -14,7 +14,7 @@ module ActionCable
         ::Waxwing.client.publish(stream, payload, confirm: "cluster", once: SecureRandom.uuid)
       end
 
-      def subscribe(*) = ::Waxwing::Cable.refuse("pubsub.subscribe", "use stream_from")
+      def subscribe(*) = ::Waxwing::Cable.unsupported!("pubsub.subscribe", "use stream_from")
 
       def unsubscribe(*) = nil
 

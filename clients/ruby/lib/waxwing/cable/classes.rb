@@ -15,17 +15,18 @@ module Waxwing
 
       def initialize
         @connection = ::ActionCable.server.config.connection_class.call
-        @own = own_methods(@connection, ::ActionCable::Connection::Base)
+        rails = ::ActionCable::Connection::Base
+        @own = own_methods(@connection, rails) + own_methods(rails, Object).select { in_app?(_1) }
         @has_callbacks = callbacks?(@connection, :command)
         @checks_turbo = @has_callbacks || changed_turbo?
       end
 
       # A class that needs calls, or nil.
-      def name
-        return @name if defined?(@name)
+      def first_with_code
+        return @first_with_code if defined?(@first_with_code)
 
         has_code = @own.any? || defines?(:connect) || disconnect? || @has_callbacks
-        @name = has_code ? connection.name : channel_name || (TURBO if checks_turbo?)
+        @first_with_code = has_code ? connection.name : channel_name || (TURBO if checks_turbo?)
       end
 
       def checks_turbo? = @checks_turbo
@@ -40,7 +41,12 @@ module Waxwing
       end
 
       # The module that adapts a connection to one call.
-      def overrides = @overrides ||= Overrides.of_connection(@own)
+      def overrides
+        @overrides ||= begin
+          accessors = connection.identifiers.flat_map { [_1, "#{_1}="] }
+          Overrides.of_connection(@own + accessors.map { connection.instance_method(_1) })
+        end
+      end
 
       private
 

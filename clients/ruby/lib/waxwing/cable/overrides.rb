@@ -22,18 +22,18 @@ module Waxwing
         end
 
         def instance_variable_get(name)
-          @_waxwing.load([name])
+          @_waxwing.variables.load([name])
           super
         end
 
         def instance_variable_set(name, _)
-          @_waxwing.load([name])
+          @_waxwing.variables.load([name])
           super
         end
 
         # Runs the blocks of callbacks and of `rescue_from`.
         def instance_exec(*, &block)
-          @_waxwing.load(Overrides.variables_in(block))
+          @_waxwing.variables.load(Overrides.variables_in(block))
           super
         end
 
@@ -47,7 +47,7 @@ module Waxwing
       # Prepended to the base class of channels.
       module Channel
         def subscribe_to_channel
-          connection.waxwing_socket.note_initial(self) if connection.is_a?(Connection)
+          connection.waxwing_socket.begin_subscription(self) if connection.is_a?(Connection)
           super
         end
 
@@ -55,13 +55,13 @@ module Waxwing
           return super unless connection.is_a?(Connection)
 
           if callback || block || ![nil, ::ActiveSupport::JSON, ::JSON].include?(coder)
-            Cable.refuse("#{self.class}: stream_from with a block or a coder",
-                         "broadcast the final message, to a stream for each audience")
+            Cable.unsupported!("#{self.class}: stream_from with a block or a coder",
+                               "broadcast the final message, to a stream for each audience")
           end
           if Overrides.transmits?(self, ::ActionCable::Channel::Base) ||
              Overrides.transmits?(connection, ::ActionCable::Connection::Base)
-            Cable.refuse("#{self.class}: stream_from with an own method transmit",
-                         "rename it, and broadcast the final message")
+            Cable.unsupported!("#{self.class}: stream_from with an own method transmit",
+                               "rename it, and broadcast the final message")
           end
           streams[String(broadcasting)] = [] unless try(:unsubscribed?)
         end
@@ -79,14 +79,14 @@ module Waxwing
         def start_periodic_timer(*, **)
           return super unless connection.is_a?(Connection)
 
-          Cable.refuse("#{self.class}: start_periodic_timer", "use periodically")
+          Cable.unsupported!("#{self.class}: start_periodic_timer", "use periodically")
         end
       end
 
       # Extends the subscriptions of a connection, of which a call has only its own.
       module Subscriptions
         def identifiers
-          Cable.refuse("a list of subscriptions", "note them in a variable of the connection")
+          Cable.unsupported!("a list of subscriptions", "note them in a variable of the connection")
         end
       end
 
@@ -105,16 +105,16 @@ module Waxwing
         def connections
           return super if !waxwing? || Thread.current[:waxwing_restart]
 
-          Cable.refuse("ActionCable.server.connections",
-                       "use remote_connections to disconnect, and record who is online in " \
-                       "connect and disconnect")
+          Cable.unsupported!("ActionCable.server.connections",
+                             "use remote_connections to disconnect, and record who is online in " \
+                             "connect and disconnect")
         end
 
         # Rails calls this before each reload, and some applications do after a fork.
         def restart
           if waxwing?
             advice = "use remote_connections, or drain the nodes"
-            Cable.refuse("ActionCable.server.restart", advice) if Socket.current
+            Cable.unsupported!("ActionCable.server.restart", advice) if Batch.current
             is_reload = !::Rails.configuration.cache_classes
             logger.warn("waxwing: restart closes no socket; #{advice}") unless is_reload
           end
@@ -144,7 +144,7 @@ module Waxwing
               next if variables.empty?
 
               define_method(name) do |*arguments, &block|
-                @_waxwing.load(variables)
+                @_waxwing.variables.load(variables)
                 super(*arguments, &block)
               end
               ruby2_keywords(name)

@@ -25,12 +25,12 @@ module Waxwing
           app.routes.singleton_class.prepend(Stop)
         end
 
-        # Rails builds its middleware with this. The module only notes what follows it.
+        # Keeps the rest of the middleware stack, and adds no layer.
         def new(rest) = @rest = rest
 
-        # The texts of a Rack environment, or nil if the page's token is not valid. `port` is that
-        # of Rails, as in ":3000".
-        def texts(call, port)
+        # The strings of a Rack environment, or nil if the page's token is not valid. `port` is
+        # that of Rails, as in ":3000".
+        def of_call(call, port)
           env = call["headers"].transform_keys { "HTTP_#{_1.upcase.tr('-', '_')}" }
           env.delete_if { |name, _| name.match?(DROPPED) }
           path, _, query = call["url"].partition("?")
@@ -42,17 +42,19 @@ module Waxwing
           return unless Pages.restore(env)
 
           # Nodes on another port of the site's host receive its cookies, and stand for the site.
-          site = "#{env['HTTP_HOST'].to_s.sub(/:\d+\z/, '')}#{port}"
-          env["HTTP_HOST"] = site if env["HTTP_ORIGIN"].to_s.end_with?("://#{site}")
+          host = env["HTTP_HOST"].to_s.sub(/:\d+\z/, "")
+          site = env["HTTP_ORIGIN"].to_s.partition("://").last
+          env["HTTP_HOST"] = site if [host, "#{host}#{port}"].include?(site)
           env.select { |_, value| value.is_a?(String) }
         end
 
-        def env(texts)
-          host, port = texts["HTTP_HOST"].to_s.split(/:(?=\d+\z)/)
+        def env(strings)
+          host, port = strings["HTTP_HOST"].to_s.split(/:(?=\d+\z)/)
+          port ||= strings["HTTPS"] ? "443" : "80"
           ::Rails.application.env_config.merge(
             { "REQUEST_METHOD" => "GET", "SCRIPT_NAME" => "", "SERVER_PROTOCOL" => "HTTP/1.1",
-              "SERVER_NAME" => host.to_s, "SERVER_PORT" => port || (texts["HTTPS"] ? "443" : "80"),
-              "rack.input" => StringIO.new("".b), "rack.errors" => $stderr }, texts.deep_dup
+              "SERVER_NAME" => host.to_s, "SERVER_PORT" => port,
+              "rack.input" => StringIO.new("".b), "rack.errors" => $stderr }, strings.deep_dup
           )
         end
 

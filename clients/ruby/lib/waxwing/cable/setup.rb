@@ -7,6 +7,9 @@ module Waxwing
     # Invariant: if the application checks its sockets, Turbo signs no name that a node accepts
     # without that check.
     class Setup
+      # Derives the key whose names nodes accept only on a socket that Rails has accepted.
+      CHECKED_LABEL = "checked by Rails"
+
       # Rails has no hook that follows its routes and all blocks of `after_initialize`.
       module AfterStart
         def initialize!(...) = super.tap { Setup.current&.start }
@@ -27,7 +30,7 @@ module Waxwing
           ::ActionCable::Server::Base.prepend(Overrides::Server)
         end
         ::ActiveSupport::Notifications.subscribe("broadcast.action_cable") do |*, event|
-          Socket.current&.broadcasted(event)
+          Batch.current&.broadcasted(event)
         end
       end
 
@@ -65,7 +68,7 @@ module Waxwing
         ::ActionCable.server.config.url = url if @has_sockets
         return unless @key
 
-        key = Cable.checked? ? OpenSSL::HMAC.hexdigest("SHA256", @key, "checked by Rails") : @key
+        key = Cable.checked? ? OpenSSL::HMAC.hexdigest("SHA256", @key, CHECKED_LABEL) : @key
         @app.config.try(:turbo)&.signed_stream_verifier_key = key
         turbo = "Turbo".safe_constantize
         turbo.try(:signed_stream_verifier_key=, key)
@@ -92,7 +95,7 @@ module Waxwing
         return if Endpoint.built?
 
         SettingError.new("config/routes.rb",
-                         "nodes need a route to run #{Cable.classes.name}; add " \
+                         "nodes need a route to run #{Cable.classes.first_with_code}; add " \
                          '`mount Waxwing::Endpoint.new, at: "/waxwing"`, and set `handler` in ' \
                          "waxwing.app.toml, or run `bin/rails generate waxwing:install`")
       end

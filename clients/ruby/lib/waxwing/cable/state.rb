@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
 require "json"
-require "openssl"
 require "set"
+require_relative "../cipher"
 
 module Waxwing
   module Cable
@@ -10,6 +10,7 @@ module Waxwing
     #
     # Invariant: a packed value is a plain JSON value, or an array that begins with its type.
     class State
+      CIPHER = Cipher.new("waxwing/cable state")
       BYTES_MAX = 32 << 10
       ADVICE = "keep an id or a saved record, use a local variable, or add a serializer of " \
                "Active Job"
@@ -17,9 +18,25 @@ module Waxwing
       # The state does not fit this version of the application.
       class Stale < Error; end
 
-      def self.key = @key ||= ::Rails.application.key_generator.generate_key("waxwing cable", 32)
+      class << self
+        def records?(packed) = packed.is_a?(Array) && packed.flatten.include?("Record")
 
-      def self.records?(packed) = packed.is_a?(Array) && packed.flatten.include?("Record")
+        # `purpose` keeps the state of one subscription from passing for that of another.
+        def encrypt(value, purpose)
+          text = [CIPHER.encrypt(JSON.generate(value), purpose)].pack("m0")
+          return text if text.size < BYTES_MAX
+
+          raise Error.new("the state of #{purpose} has #{text.size} bytes, and nodes keep " \
+                          "#{BYTES_MAX}", hint: "keep large values in the database or the cache")
+        end
+
+        def decrypt(text, purpose)
+          bytes = CIPHER.decrypt(text.unpack1("m"), purpose)
+          raise Stale, "the state of #{purpose} is from another secret_key_base" unless bytes
+
+          JSON.parse(bytes.force_encoding(Encoding::UTF_8))
+        end
+      end
 
       def initialize
         @records = {}
@@ -28,27 +45,6 @@ module Waxwing
 
       # Whether this call has met a deleted record, in `packed` or anywhere.
       def deleted?(packed = @deleted) = [packed].flatten.intersect?(@deleted)
-
-      # `purpose` keeps the state of one subscription from passing for that of another.
-      def encrypt(value, purpose)
-        nonce = OpenSSL::Random.random_bytes(12)
-        cipher = cipher(:encrypt, nonce, purpose)
-        data = cipher.update(JSON.generate(value)) + cipher.final
-        text = [nonce + cipher.auth_tag + data].pack("m0")
-        return text if text.size < BYTES_MAX
-
-        raise Error.new("the state of #{purpose} has #{text.size} bytes, and nodes keep " \
-                        "#{BYTES_MAX}", hint: "keep large values in the database or the cache")
-      end
-
-      def decrypt(text, purpose)
-        nonce, tag, data = text.unpack1("m0").unpack("a12a16a*")
-        cipher = cipher(:decrypt, nonce, purpose)
-        cipher.auth_tag = tag.ljust(16, "\0")
-        JSON.parse((cipher.update(data) + cipher.final).force_encoding(Encoding::UTF_8))
-      rescue OpenSSL::Cipher::CipherError, ArgumentError
-        raise Stale, "the state of #{purpose} is from another secret_key_base"
-      end
 
       def pack(value)
         return value if plain?(value)
@@ -83,14 +79,6 @@ module Waxwing
       end
 
       private
-
-      def cipher(direction, nonce, purpose)
-        cipher = OpenSSL::Cipher.new("aes-256-gcm").public_send(direction)
-        cipher.key = State.key
-        cipher.iv = nonce
-        cipher.auth_data = purpose
-        cipher
-      end
 
       def plain?(value)
         case value
