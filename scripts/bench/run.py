@@ -28,6 +28,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "checks"))
 from measurements import (
     abuse,
     changes,
+    channels,
     churn,
     clients,
     compare,
@@ -117,6 +118,7 @@ def command_line() -> argparse.ArgumentParser:
     command.add_argument("--update", action="store_true", help="store the counts")
     add("churn", churn.measure, nodes=48, pages=10_000, seconds=30.0, kills=8)
     add("live", live.measure, viewers=5_000, seconds=5.0, rounds=9)
+    add("channels", channels.measure, channels.PARTS, pages=5_000, seconds=12.0, rounds=3)
     add("compression", compression.measure, pages=1_000, rounds=60)
     sizes = {"jobs": 30_000, "samples": 30, "backlog": 1_000_000, "groups": 1}
     sizes |= {"transaction": 0, "feed": 200}
