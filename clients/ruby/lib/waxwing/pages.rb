@@ -5,8 +5,8 @@ require_relative "pages/stamp"
 require_relative "pages/token"
 
 module Waxwing
-  # What the pages of a Rails application need for the nodes' sockets: a script, the time of each
-  # stream's tag, and a token if the nodes have another host.
+  # The script, the times of streams and the tokens with which a Rails application's pages use the
+  # nodes' sockets.
   module Pages
     # Adds the script to Action Cable's tag.
     module Helper

@@ -21,7 +21,7 @@ module Waxwing
       private_constant :SCRIPT, :SCRIPT_PATH, :TOKEN_PATH, :VERSION, :TAG, :HOST_FOR_CLASSES
 
       SCRIPT_URL = "#{SCRIPT_PATH}?#{VERSION}".freeze
-      # The key of the Rack env that says that the response has the meta tag.
+      # Set in the Rack env if the response has the meta tag.
       HAS_TAG = "waxwing.has_meta_tag"
 
       def initialize(app)
@@ -60,7 +60,7 @@ module Waxwing
         [status, headers, [text]]
       end
 
-      # The script requests a token for each page that gets none here.
+      # This token is for a client without the script, which requests its own.
       def with_token(request, status, headers, body)
         named = headers.to_h.transform_keys(&:downcase)
         return [status, headers, body] unless needs_token?(request) && private_page?(named)
@@ -68,10 +68,9 @@ module Waxwing
         page = read(body).sub(TAG) do
           url = Regexp.last_match(1)
           token = Token.issue(request.base_url, cookies(request, named["set-cookie"]))
-          fresh = ((Time.now.to_f + (Token.lifetime / 6.0)) * 1000).to_i
-          %(<meta name="action-cable-url" content="#{url}&amp;#{Token::PARAMETER}=#{token}" ) +
-            %(fresh-until="#{fresh}")
+          %(<meta name="action-cable-url" content="#{url}&amp;#{Token::PARAMETER}=#{token}")
         end
+        page.force_encoding(Encoding::UTF_8)
         headers.keys.grep(/\Acontent-length\z/i) { headers[_1] = page.bytesize.to_s }
         # Closing the body ends the request for the inner middleware.
         [status, headers, Rack::BodyProxy.new([page]) { body.close if body.respond_to?(:close) }]

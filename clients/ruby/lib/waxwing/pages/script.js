@@ -1,7 +1,7 @@
 // Lets Turbo's streams continue where they were, and gives sockets a token. Action Cable's client
-// can do neither, so this script wraps `WebSocket` and `EventSource` for the addresses of the nodes.
+// can do neither, so this script wraps `WebSocket` and `EventSource` for the nodes' addresses.
 //
-// Invariant: a stream's tag says what the HTML around it includes. It has the time of the render,
+// Invariant: a stream's tag records which updates its page includes. It has the time of the render,
 // and then the position of the last update, so that a page from Turbo's cache also catches up.
 /* global window, document, location, CSS, Event, EventTarget, MessageEvent, MutationObserver */
 (() => {
@@ -9,12 +9,13 @@
   const INSTALLED = Symbol.for("waxwing.pages");
   if (INSTALLED in window) return;
   window[INSTALLED] = true;
+  if (window.ActionCable) console.error("waxwing: put action_cable_meta_tag before your scripts");
 
   const SINCE = "waxwing-since";
   const TOKEN = "waxwing_token";
   const TIME = /^\d{4}-\d\d-\d\dT/;
   const STARTS_MAX = 5000;
-  const TOKEN_WAIT_MS = 5000;
+  const TOKEN_WAIT_MS = 15000;
   const ANSWER_WAIT_MS = 5000;
   const NativeSocket = window.WebSocket;
   const tokenUrl = new URL("token", document.currentScript.src);
@@ -32,7 +33,7 @@
     if (starts.size > STARTS_MAX) starts.delete(starts.keys().next().value);
   }
 
-  const continued = (since, stream) => starts.get(`${since} ${stream}`)?.position || since;
+  const newestSince = (since, stream) => starts.get(`${since} ${stream}`)?.position || since;
 
   // An update can replace the tag of its own stream. That tag must not replay the update.
   function noteOwnTags(html, stream, subscription) {
@@ -41,6 +42,17 @@
       noteStart(time, stream, subscription);
     }
   }
+
+  // The tags of the update that Turbo is receiving. Turbo applies it a frame later, when a visit
+  // can have replaced the page. The new page would then also get the update in its replay.
+  let receivers = [];
+  document.addEventListener("turbo:before-stream-render", ({ detail }) => {
+    const [tags, body, render] = [receivers, document.body, detail.render];
+    if (!tags.length || !render) return;
+    detail.render = stream => {
+      if (body === document.body || tags.some(it => it.isConnected)) return render(stream);
+    };
+  }, true);
 
   function tagsOf({ identifier, name }) {
     const selector = `turbo-cable-stream-source[signed-stream-name="${CSS.escape(name)}"]`;
@@ -55,6 +67,8 @@
       return {};
     }
   }
+
+  const hasClass = identifier => parse(identifier).channel !== "Turbo::StreamsChannel";
 
   // The subscriptions of one socket to signed streams.
   class Streams {
@@ -75,10 +89,14 @@
       if (typeof name !== "string") return false;
       if (command === "unsubscribe") this.#forget(identifier);
       if (command !== "subscribe") return false;
-      if (!this.#subscriptions.has(identifier)) this.#subscribe({ identifier, name });
+      const subscription = this.#subscriptions.get(identifier);
+      if (!subscription) this.#subscribe({ identifier, name });
       else if (!this.#unanswered.has(identifier)) {
         // A second tag shares the subscription.
         setTimeout(this.#deliver, 0, JSON.stringify({ type: "confirm_subscription", identifier }));
+      } else if (hasClass(identifier)) {
+        // The node ignores this repeat, unless the first call has failed.
+        this.#send({ command, identifier, since: subscription.since });
       }
       return true;
     }
@@ -93,10 +111,14 @@
       } else if (position && subscription) {
         // The new subscription replays what was on its way to the old one.
         if (this.#unanswered.has(identifier)) return;
-        this.#move(subscription, position);
+        receivers = this.#move(subscription, position);
         noteOwnTags(message, identifier, subscription);
       }
-      this.#deliver(text);
+      try {
+        this.#deliver(text);
+      } finally {
+        receivers = [];
+      }
       if (type !== "welcome") return;
       // The client has subscribed again to all streams that the page still has.
       for (const it of confirmed.keys()) if (!this.#subscriptions.has(it)) confirmed.delete(it);
@@ -107,22 +129,21 @@
       const subscription = this.#subscriptions.get(JSON.stringify(tag.channel));
       if (!subscription || !TIME.test(tag.getAttribute(SINCE))) return;
       const { identifier, position } = subscription;
-      const isReplayed = continued(tag.getAttribute(SINCE), identifier) === position;
+      const isReplayed = newestSince(tag.getAttribute(SINCE), identifier) === position;
       // A channel class would notice a second subscription.
-      const hasClass = tag.channel.channel !== "Turbo::StreamsChannel";
-      if (position === "" || isReplayed || hasClass) this.#move(subscription, position);
+      if (position === "" || isReplayed || hasClass(identifier)) this.#move(subscription, position);
       else this.#restart(subscription);
     }
 
     #subscribe({ identifier, name }) {
       const subscription = { identifier, name };
-      const last = confirmed.get(identifier)?.position;
-      const written = tagsOf(subscription)[0]?.getAttribute(SINCE) ?? last ?? "";
-      if (TIME.test(written)) subscription.time = written;
+      const lastPosition = confirmed.get(identifier)?.position;
+      const tagSince = tagsOf(subscription)[0]?.getAttribute(SINCE) ?? lastPosition ?? "";
+      if (TIME.test(tagSince)) subscription.time = tagSince;
       this.#subscriptions.set(identifier, subscription);
       this.#unanswered.set(identifier, (this.#unanswered.get(identifier) ?? 0) + 1);
-      const since = last === "" ? "lost" : continued(written, identifier);
-      this.#send({ command: "subscribe", identifier, since });
+      subscription.since = lastPosition === "" ? "lost" : newestSince(tagSince, identifier);
+      this.#send({ command: "subscribe", identifier, since: subscription.since });
     }
 
     #forget(identifier) {
@@ -157,26 +178,23 @@
       this.#move(subscription, position);
     }
 
+    // Returns the subscription's tags.
     #move(subscription, position) {
-      if (position === undefined) return;
+      if (position === undefined) return [];
       subscription.position = position;
-      for (const tag of tagsOf(subscription)) tag.setAttribute(SINCE, position);
+      const tags = tagsOf(subscription);
+      for (const tag of tags) tag.setAttribute(SINCE, position);
+      return tags;
     }
   }
 
-  let firstToken = cable.searchParams.get(TOKEN);
-
+  // The meta tag's token is not used: the user may have logged in or out since its page.
   async function withToken(url) {
     if (!url.searchParams.has("classes") || url.hostname === location.hostname) return url;
-    let token = Date.now() < Number(meta.getAttribute("fresh-until")) && firstToken;
-    firstToken = null;
-    if (!token) {
-      const signal = AbortSignal.timeout(TOKEN_WAIT_MS);
-      const answer = await fetch(tokenUrl, { method: "POST", redirect: "error", signal });
-      if (!answer.ok) throw new Error(`waxwing: ${tokenUrl} has the status ${answer.status}`);
-      token = await answer.text();
-    }
-    url.searchParams.set(TOKEN, token);
+    const signal = AbortSignal.timeout(TOKEN_WAIT_MS);
+    const answer = await fetch(tokenUrl, { method: "POST", redirect: "error", signal });
+    if (!answer.ok) throw new Error(`waxwing: ${tokenUrl} has the status ${answer.status}`);
+    url.searchParams.set(TOKEN, await answer.text());
     return url;
   }
 
@@ -255,19 +273,27 @@
       const url = new URL(address, location.href);
       const [stream, since] = ["signed_stream_name", "since"].map(it => url.searchParams.get(it));
       if (!stream || !since) return Reflect.construct(target, [address, ...rest], subclass);
-      url.searchParams.set("since", continued(since, stream));
+      url.searchParams.set("since", newestSince(since, stream));
       const source = Reflect.construct(target, [url, ...rest], subclass);
       const subscription = { name: encodeURIComponent(stream) };
+      // The tag must not pass a loss before the node has sent its action. A time has no loss.
+      let awaitsAction = false;
+      source.addEventListener("gap", () => {
+        awaitsAction = Boolean(subscription.position) || !TIME.test(since);
+      });
       source.addEventListener("message", ({ data, lastEventId }) => {
-        if (!lastEventId || lastEventId === "no_history") return;
+        awaitsAction &&= !/action="(refresh|waxwing_gap)"/.test(data);
+        if (awaitsAction || !lastEventId || lastEventId === "no_history") return;
         subscription.position = lastEventId;
         if (TIME.test(since)) noteStart(since, stream, subscription);
         noteOwnTags(data, stream, subscription);
         url.searchParams.set("since", lastEventId);
-        for (const tag of document.querySelectorAll("turbo-stream-source")) {
-          if (tag.streamSource === source) tag.setAttribute("src", url);
-        }
+        const tags = [...document.querySelectorAll("turbo-stream-source")];
+        receivers = tags.filter(it => it.streamSource === source);
+        for (const tag of receivers) tag.setAttribute("src", url);
       });
+      // This listener follows that of Turbo.
+      window.queueMicrotask(() => source.addEventListener("message", () => (receivers = [])));
       return source;
     },
   });

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-require "openssl"
+require_relative "../cipher"
 require_relative "../codec"
 
 module Waxwing
@@ -10,12 +10,9 @@ module Waxwing
     # Invariant: only the Rails application can read or make a token.
     module Token
       PARAMETER = "waxwing_token"
-      CIPHER = "aes-256-gcm"
-      IV_BYTES = 12
-      TAG_BYTES = 16
       # Nodes accept addresses of up to 8 KiB.
       COOKIES_MAX = 5900
-      private_constant :CIPHER, :IV_BYTES, :TAG_BYTES, :COOKIES_MAX
+      private_constant :COOKIES_MAX
 
       @lifetime = 60
 
@@ -29,33 +26,19 @@ module Waxwing
             ::Rails.logger.error("waxwing: a page has over #{COOKIES_MAX} bytes of cookies, so " \
                                  "its socket may not open; serve the nodes on the site's host")
           end
-          cipher = OpenSSL::Cipher.new(CIPHER).encrypt
-          cipher.key = key
-          iv = cipher.random_iv
           text = [Time.now.to_f + lifetime, site, cookies].map { _1.to_s.b }.join("\n")
-          encrypted = cipher.update(text) + cipher.final
-          Codec.base64url(iv + cipher.auth_tag + encrypted)
+          Codec.base64url(cipher.encrypt(text))
         end
 
         # The site and the cookies, or nil if the token is invalid or expired.
         def read(token)
-          bytes = token.tr("-_", "+/").unpack1("m")
-          iv, tag, encrypted = bytes.unpack("a#{IV_BYTES}a#{TAG_BYTES}a*")
-          return if encrypted.empty?
-
-          cipher = OpenSSL::Cipher.new(CIPHER).decrypt
-          cipher.key = key
-          cipher.iv = iv
-          cipher.auth_tag = tag
-          expiry, *content = (cipher.update(encrypted) + cipher.final).split("\n", 3)
+          expiry, *content = cipher.decrypt(token.tr("-_", "+/").unpack1("m"))&.split("\n", 3)
           content if Time.now.to_f < expiry.to_f
-        rescue OpenSSL::Cipher::CipherError
-          nil
         end
 
         private
 
-        def key = ::Rails.application.key_generator.generate_key("waxwing/page token", 32)
+        def cipher = Cipher.new("waxwing/page token")
       end
     end
   end
