@@ -67,19 +67,29 @@ class GeneratorTest < Minitest::Test
   end
 
   def test_each_omitted_edit_is_named
-    channel = "app/channels/room_channel.rb"
     [["waxwing.app.toml", nil, "waxwing init"], [LAYOUT, nil, "action_cable_meta_tag"],
      ["waxwing.app.toml", "[[app]]\n[[app]]\n", "pull_jobs"], [LAYOUT, "<p>", LAYOUT],
      [LAYOUT, "<head>\n<script></script><%= action_cable_meta_tag if a %>", "before the scripts"],
      ["config/routes.rb", nil, "Waxwing::Endpoint"], [".env", nil, "handler"],
      ["waxwing.app.toml", "[[app]]\n[app.turbo]\n", "refresh = true"],
-     [channel, "\nstream_from \"a\" do |message|", "#{channel}:2: a stream"],
-     [channel, "stream_for(room) { transmit _1 }", "block"], [channel, "Thread.new {}", "thread"],
+     ["waxwing.app.toml", "[[app]]\n[[app.rule]]\npattern = \"*\"\n", "a history"],
      ["config/cable.yml", "production: &live\n  adapter: redis\n", "for production"],
      ["config/application.rb", "", "queue_adapter = :waxwing"],
      ["config/environments/staging.rb", "config.active_job.queue_adapter = pick(\n)", "staging"],
      ["config/recurring.yml", "production:\n  a:\n    schedule: every hour\n", "recurring.yml"]]
       .each { |name, text, advice| assert_includes install(name => text).last, advice }
+  end
+
+  def test_unsupported_code_keeps_action_cable
+    channel = "app/channels/room_channel.rb"
+    [[channel, "\nstream_from \"a\" do |message|", "#{channel}:2: a stream"],
+     [channel, "stream_for(room) { transmit _1 }", "block"], [channel, "Thread.new {}", "thread"],
+     ["config/cable.yml", "production:\n  url: WAXWING_REDIS_URL\n", "as Redis"]]
+      .each do |name, text, advice|
+      files, todo = install(name => text)
+      refute_includes files["config/cable.yml"], "adapter: waxwing"
+      assert_includes todo, advice
+    end
   end
 
   def test_meta_tag_moves_before_the_scripts

@@ -40,15 +40,28 @@ module Waxwing
         edit(".env") { _1.sub(%r{^(APP_URL=http://localhost):8000(?=\r?$)}, '\1:3000') }
       end
 
+      def add_route
+        routes = files("config/routes{.rb,/**/*.rb}")
+        return if routes.any? { read(_1).match?(/^[^#\n]*Waxwing::Endpoint/) }
+
+        edit("config/routes.rb", "add #{ROUTE}") do |text|
+          text.dup.sub!(/^([ \t]*)\S*routes\.draw do[ \t]*(#.*)?\r?\n/, "\\0\\1  #{ROUTE}\n\n")
+        end
+      end
+
       def install_streams
         return todo("config/cable.yml is missing, so Turbo Streams stay as they are") unless cable
 
+        reasons = unsupported_code
+        reasons << "config/cable.yml uses the nodes as Redis" if cable.include?("WAXWING_REDIS_URL")
+        if reasons.each { todo(_1) }.any?
+          return todo("the sockets stay with Rails; change that, then run this again")
+        end
+
         edit("config/cable.yml") { adapt(adapt(_1, "development"), "production") }
         add_meta_tag
-        add_route
         add_handler
         turn_on_streams
-        list_unsupported_code
       end
 
       def install_jobs
@@ -90,15 +103,6 @@ module Waxwing
         end
       end
 
-      def add_route
-        routes = files("config/routes{.rb,/**/*.rb}")
-        return if routes.any? { read(_1).match?(/^[^#\n]*Waxwing::Endpoint/) }
-
-        edit("config/routes.rb", "add #{ROUTE}") do |text|
-          text.dup.sub!(/^([ \t]*)\S*routes\.draw do[ \t]*(#.*)?\r?\n/, "\\0\\1  #{ROUTE}\n\n")
-        end
-      end
-
       def add_handler
         edit_app_file("add #{HANDLER} to [[app]]") do |text|
           # The `handler` of a rule is a list.
@@ -116,19 +120,23 @@ module Waxwing
             text = "#{text.chomp}\n\n[app.turbo]\n#{refresh}"
           end
           todo("set refresh = true in [app.turbo]") unless text.match?(/^[^#\n]*refresh\s*=/)
-          next text if text.match?(/^\s*pattern\s*=\s*["']\*["']/)
+          rule = text.split(/^\s*\[/).grep(/^\s*pattern\s*=\s*["']\*["']/).first
+          if rule
+            todo('give the rule "*" a history') unless rule.match?(/^\s*history\s*=/)
+            next text
+          end
 
           history = setting('history = "100 5m"', "a page receives the updates that it has missed")
           "#{text.chomp}\n\n[[app.rule]]\npattern = \"*\"\n#{history}"
         end
       end
 
-      def list_unsupported_code
-        files("app/channels/**/*.rb").each do |file|
-          read(file).each_line.with_index(1) do |line, number|
+      def unsupported_code
+        files("app/channels/**/*.rb").flat_map do |file|
+          read(file).each_line.with_index(1).filter_map do |line, number|
             code = line.sub(/(^|\s)#(?!\{).*/, "")
             _, advice = UNSUPPORTED.find { |pattern, _| code.match?(pattern) }
-            todo("#{file}:#{number}: #{advice}") if advice
+            "#{file}:#{number}: #{advice}" if advice
           end
         end
       end
