@@ -3,11 +3,11 @@
 
     scripts/checks/rails_recipe.py WAXWING [CHECK ..]
 
-recipe     The gem installs from a Git URL, and from its built file. A page in Chromium receives
-           broadcasts, and catches up after a kill. Jobs follow their transaction and the rules of
-           Active Job, in the worker and pushed. A long job runs once while Puma restarts and nodes
-           are killed, and again after a kill of the worker. Rails' Redis adapter reaches a node.
-           Needs root.
+recipe     The gem installs from a Git URL, and from its built file. Pages in Chromium show each
+           update once, or refresh, through visits and restarts of all nodes: pages.mjs. Jobs follow
+           their transaction and the rules of Active Job, in the worker and pushed. A long job runs
+           once while Puma restarts and nodes are killed, and again after a kill of the worker.
+           Rails' Redis adapter reaches a node. Needs root.
 own-rails  The worker runs a job with this machine's Rails, which is 6.1 in Debian 12.
 
 The application runs in Debian 13, which the first run installs in the build folder. The folder
@@ -26,7 +26,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.error import HTTPError
@@ -43,9 +43,10 @@ RECIPE = (GEM.parents[1] / "docs/recipes/rails.md").read_text()
 BLOCKS = re.findall(r"^```\w+\n(.*?)^```$", RECIPE, re.S | re.M)
 OWN_FILES = {
     ".": ["application_test.rb", "jobs_test.rb", "redis_test.rb", "tenant.rb"],
-    "app/controllers": ["orders_controller.rb"],
+    "app/controllers": ["notes_controller.rb", "orders_controller.rb"],
     "app/jobs": ["counting_job.rb", "digest_job.rb", "long_job.rb", "receipt_job.rb"],
-    "app/models": ["order.rb", "run.rb"],
+    "app/models": ["note.rb", "order.rb", "run.rb"],
+    "app/views/notes": ["show.html.erb"],
     "db": ["schema.rb"],
 }
 SKIPPED = (
@@ -61,6 +62,13 @@ LONG_JOB_S = int(os.environ.get("LONG_JOB_S", 2 * TIMEOUT_S))
 QUEUES = '[[app.queue]]\nname = "pushed"\npull = false\n'
 if "LONG_JOB_S" not in os.environ:
     QUEUES += f'[[app.queue]]\nname = "long"\ntimeout = "{TIMEOUT_S}s"\n'
+RULES = "".join(
+    f'[[app.rule]]\npattern = "{stream}"\nhistory = "{history}"\n'
+    for stream, history in {"plain": "off", "short*": "1"}.items()
+)
+ROUTES = """get "/orders", to: "orders#index"
+get "/notes/:stream", to: "notes#show"
+%w[create refresh replace_tag disconnect].each { post "/notes/:stream/#{_1}", to: "notes##{_1}" }"""
 
 
 def blocks(part: str) -> str:
@@ -135,7 +143,7 @@ class Shop:
         (self.files / file).write_text(content.replace(after, f"{after}\n{text}", 1))
 
     def has_pages(self) -> bool:
-        return status_of(f"{self.url}/orders/cable") == 200
+        return status_of(f"{self.url}/orders") == 200
 
     def runs(self, name: str) -> list[int]:
         """The process id of each run with this name."""
@@ -166,6 +174,7 @@ def create(program: Path, shop: Shop) -> None:
     skips = " ".join(f"--skip-{it}" for it in SKIPPED.split())
     shop.run(f"rails new shop --database postgresql {skips}", ".")
     for place, names in OWN_FILES.items():
+        (files / place).mkdir(exist_ok=True)
         for name in names:
             shutil.copy(HERE / "rails_recipe" / name, files / place)
     (files / "turbo/lib").mkdir(parents=True)
@@ -173,8 +182,9 @@ def create(program: Path, shop: Shop) -> None:
     shutil.copy(HERE / "frameworks/rails/lib/turbo.rb", files / "turbo/lib/turbo-rails.rb")
     scripts = HERE / "node_modules/@hotwired/turbo-rails/app/assets/javascripts"
     shutil.copy(scripts / "turbo.js", files / "public")
+    layout = files / "app/views/layouts/application.html.erb"
     script = '<script type="module" src="/turbo.js"></script>'
-    shop.insert("app/views/layouts/application.html.erb", "<head>", script)
+    layout.write_text(re.sub("<%= stylesheet_link_tag.*", script, layout.read_text()))
 
     gem = blocks("# Gemfile").replace("/srv/git/waxwing", "/tmp/waxwing")
     (files / "Gemfile").write_text(GEMFILE + gem)
@@ -183,15 +193,15 @@ def create(program: Path, shop: Shop) -> None:
 
     every_second = 'pattern = "* * * * * *"'
     cron = re.sub(r'pattern = ".*"', every_second, blocks("[[app.cron]]"))
-    with (files / "waxwing.app.toml").open("a") as file:
-        file.write(f"{blocks('history =')}{cron}overlap = false\n{QUEUES}")
-    routes = blocks("# config/routes.rb") + 'get "/orders/:view", to: "orders#show"'
-    shop.insert("config/routes.rb", "draw do", routes)
-    views = {"cable": '<%= turbo_stream_from "orders" %>', "events": blocks("waxwing_stream_from")}
+    app_file = files / "waxwing.app.toml"
+    # A page on localhost has another host than the nodes.
+    origins = f'origins = ["http://localhost:{shop.port}", '
+    text = app_file.read_text().replace("origins = [", origins)
+    app_file.write_text(f"{text}{RULES}{cron}overlap = false\n{QUEUES}")
+    shop.insert("config/routes.rb", "draw do", ROUTES)
+    (files / "tmp/caching-dev.txt").touch()
     (files / "app/views/orders").mkdir()
     (files / "app/views/orders/_order.html.erb").write_text("<li><%= order.name %></li>")
-    for name, tag in views.items():
-        (files / f"app/views/orders/{name}.html.erb").write_text(f'{tag}<ul id="orders"></ul>')
     (files / "transaction.rb").write_text(blocks("Order.transaction"))
     (files / "options.rb").write_text(blocks("limits_concurrency"))
 
@@ -218,29 +228,46 @@ def check_worker(shop: Shop) -> None:
     tests = 'Dir["/tmp/waxwing/clients/ruby/test/rails/*_test.rb"].each { require _1 }'
     sources = "".join(it.read_text() for it in GEM.glob("test/rails/*_test.rb"))
     shop.test(f"bin/rails runner '{tests}'", skips=len(re.findall(r"needs_rails\W+8", sources)))
+    shop.test("cd /tmp/waxwing/clients/ruby; ruby -I lib test/cable/calls_test.rb")
     job = shop.files / "app/jobs/digest_job.rb"
     job.write_text(job.read_text().replace('"digest"', '"edited"'))
     wait("the worker reloads an edited job", lambda: shop.runs("edited"))
 
 
-def check_pages(shop: Shop, node: Node) -> None:
-    """Pages connect to `node`."""
-    log = shop.folder / "pages.log"
+def check_pages(shop: Shop, nodes: list[Node], *scenarios: str) -> None:
+    """Runs pages.mjs, and the steps that it requests. Pages connect to the last node."""
+    connection = shop.files / "app/channels/application_cable/connection.rb"
+    without_login = connection.read_text()
 
-    def shows(line: str) -> None:
-        wait(f"Chromium prints {line!r}", lambda: line in log.read_text().splitlines())
+    def restart_until_last() -> None:
+        for node in nodes[:-1]:
+            node.end()
+            start_again(node)
+        nodes[-1].end()
 
-    with running(["node", str(HERE / "rails_recipe/pages.mjs"), shop.url], log):
-        shows("connected")
-        shop.runner("transaction.rb")
-        shows("cable: tea")
-        shows("events: tea")
-        node.kill()
-        shop.runner(
-            'Turbo::StreamsChannel.broadcast("orders", "append", "orders", "<li>missed</li>")'
-        )
-        start_again(node)
-        shows("events: tea missed")
+    steps: dict[str, Callable[[], object]] = {
+        "order": lambda: shop.runner("transaction.rb"),
+        "restart-until-last": restart_until_last,
+        "start-last": lambda: start_again(nodes[-1]),
+        "login": lambda: shutil.copy(HERE / "rails_recipe/login.rb", connection),
+    }
+    command = ["node", str(HERE / "rails_recipe/pages.mjs"), shop.url, *scenarios]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, 0, env=ENVIRONMENT, stdin=pipe, stdout=pipe) as pages:
+        assert pages.stdin
+        assert pages.stdout
+        try:
+            for line in map(bytes.decode, pages.stdout):
+                if line.startswith("? "):
+                    steps[line.split()[1]]()
+                    pages.stdin.write(b"\n")
+                else:
+                    print(line, end="", flush=True)
+            expect("the scenarios of pages.mjs pass", pages.wait() == 0)
+        finally:
+            # Playwright closes Chromium at this signal, and exits.
+            pages.send_signal(signal.SIGINT)
+    connection.write_text(without_login)
 
 
 def check_long_jobs(shop: Shop, nodes: list[Node]) -> None:
@@ -343,7 +370,7 @@ def check_application(program: Path, shop: Shop) -> None:
             check_pushed_jobs(shop)
             with shop.worker():
                 check_worker(shop)
-                check_pages(shop, nodes[2])
+                check_pages(shop, nodes)
         check_long_jobs(shop, nodes)
         check_built_gem(shop)
         check_redis_adapter(shop, nodes[0])

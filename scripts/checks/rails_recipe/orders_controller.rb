@@ -1,6 +1,8 @@
 # frozen_string_literal: true
 
-# Renders the page of one way to receive a stream.
+# The page that receives new orders.
 class OrdersController < ApplicationController
-  def show = render(params[:view])
+  def index
+    render(inline: '<%= turbo_stream_from "orders" %><ul id="orders"></ul>', layout: true)
+  end
 end
