@@ -38,6 +38,8 @@ async fn presence_of_a_late_request_ends() {
     let (a, b) = (cluster.node("a"), cluster.node("b"));
     let old = a.broker().open(hello.clone(), &NoEvents).await.unwrap();
     drop(b.broker().open(hello, &NoEvents).await.unwrap());
+    // A lingering session would adopt the presence, and end it with itself.
+    cluster.eventually("the session ends", |node| node.broker().lingering().is_empty()).await;
     let late = TrackRequest { topic: "room".into(), key: "ann".into(), ..TrackRequest::default() };
     assert!(old.track(Verb::Track, vec![late])[0].is_ok());
     let presences = |node: &NodeHandle| node.status().report().presence.presences;
