@@ -1,7 +1,7 @@
 //! Parses the commands of pages for `fuzz_targets`.
 
-use crate::socket::{Identifier, Message};
 use crate::stream::decode_name;
+use crate::wire::{Identifier, Message};
 
 /// A summary of a command, with its stream. The signature is not checked.
 pub fn command(input: &[u8]) -> Option<String> {

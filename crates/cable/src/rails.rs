@@ -13,7 +13,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-/// What the node requests from Rails.
+/// The command of a call to Rails.
 #[derive(Debug, Serialize)]
 #[serde(tag = "command", rename_all = "lowercase")]
 pub enum Request {
@@ -60,7 +60,7 @@ pub(crate) struct Call<'a> {
     pub(crate) state: Option<&'a str>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 pub struct Answer {
     pub status: Status,
     /// The state of the connection, if it has changed.
@@ -71,9 +71,12 @@ pub struct Answer {
     /// Rails publishes `remote_connections.disconnect`.
     pub(crate) streams: Option<Vec<Arc<str>>>,
     /// The period of each timer in milliseconds, if they have changed.
-    pub(crate) timers: Option<Vec<u32>>,
+    pub(crate) timers: Option<Vec<u64>>,
     #[serde(default)]
     pub(crate) frames: Vec<Box<RawValue>>,
+    /// The frames of broadcasts to the new streams, which Rails has published before its answer.
+    #[serde(default)]
+    pub(crate) echoes: Vec<Box<RawValue>>,
     #[serde(default)]
     pub(crate) close: bool,
     /// Whether the class has code for the end of the connection or the subscription.
@@ -84,7 +87,7 @@ pub struct Answer {
     pub(crate) checks_turbo: bool,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
     Ok,
@@ -93,6 +96,10 @@ pub enum Status {
     Failed,
     /// Rails has not run the call, because the earlier calls of its request took too long.
     Again,
+    /// The answer is not one of the gem.
+    #[default]
+    #[serde(other)]
+    Invalid,
 }
 
 impl Request {

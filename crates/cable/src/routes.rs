@@ -18,7 +18,7 @@ pub(crate) struct Route {
     pub(crate) stream: Arc<str>,
     pub(crate) identifier: Arc<str>,
     pub(crate) style: Style,
-    /// Of the identifier.
+    /// The first bytes of the identifier's SHA-256.
     hash: [u8; 16],
 }
 
@@ -30,7 +30,7 @@ impl Route {
     }
 }
 
-/// What the frames of a subscription contain.
+/// The format of a subscription's frames.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Style {
     /// Whether it receives any JSON, and not only HTML.

@@ -10,40 +10,37 @@
 //! - A page receives no position between a loss and its action. So it can't forget the loss by
 //!   reconnecting.
 
+mod classes;
+
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Deserialize;
 use serde_json::json;
 use waxwing_base::types::Time;
 use waxwing_front::signed::{Reconnect, Rejection, TOO_MANY_CHANNELS, json_frame};
 use waxwing_pubsub::Batch;
 use waxwing_pubsub::history::Position;
-use waxwing_pubsub::web::{WebFrame, close_frame, put_frame};
 use waxwing_rights::signatures::Verifier;
 
-use crate::rails::{Answer, Call, Request, Status};
+use crate::rails::Request;
 use crate::routes::{Routes, Style};
 use crate::stream::{self, loss_action, verified_stream};
+use crate::wire::{Identifier, Message, Verb, bad_frame, close, closing, rejection};
 
-/// The WebSocket subprotocol. The client gives up unless the server selects it.
-pub const SUB_PROTOCOL: &str = "actioncable-v1-json";
-/// A subclass may check more than the signed name.
+/// The only channel that the node serves itself. A subclass may check more than the signed name.
 const TURBO_CHANNEL: &str = "Turbo::StreamsChannel";
-/// These two limit the bytes that one message can cause for one page without Rails' consent.
-const IDENTIFIER_LEN_MAX: usize = 2 << 10;
+/// With the limit of an identifier's length, this bounds the bytes that one message causes for a page.
 const IDENTIFIERS_PER_STREAM_MAX: usize = 8;
+const SINCE_LEN_MAX: usize = 6 << 10;
 /// The `since` of a page that returns without a position.
 const LOST: &str = "lost";
-/// The code of the close frame. The client ignores it.
-const GOING_AWAY: u16 = 1001;
 
 const NO_CLASSES: Rejection = Rejection {
     code: "ruby_channel",
     message: "this address serves only Turbo::StreamsChannel; for channel classes, install the gem \
-              waxwing-client, and use the address of action_cable_meta_tag",
+              waxwing-client, keep them in app/channels, and use action_cable_meta_tag",
 };
 const NO_ACTIONS: Rejection = Rejection {
     code: "no_subscription",
@@ -62,8 +59,10 @@ pub struct CableSocket {
     connection: Option<Box<Connection>>,
     subscriptions: Vec<Subscription>,
     routes: Routes,
-    /// Whether a subscription has had a loss since the last actions.
+    /// `false` if no subscription has a loss.
     has_loss: bool,
+    /// The actions for losses, while they wait in the page's mailbox.
+    queued: Option<Bytes>,
 }
 
 #[derive(Debug)]
@@ -80,15 +79,21 @@ struct Subscription {
     identifier: Arc<str>,
     /// Whether it has a signed stream name.
     is_turbo: bool,
-    /// Whether it waits for the action that reports a loss.
-    has_loss: bool,
+    loss: Option<Loss>,
     /// Present until the confirmation, if the page follows positions.
     since: Option<String>,
-    class: Option<Box<Class>>,
+    class: Option<Box<ClassState>>,
+}
+
+/// The progress of the action that reports a loss.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    Due,
+    Queued,
 }
 
 #[derive(Debug, Default)]
-struct Class {
+struct ClassState {
     state: Option<Box<str>>,
     needs_leave: bool,
     /// The next time and the period of each timer.
@@ -122,67 +127,9 @@ pub struct Change {
     /// `None` if the change concerns no subscription.
     pub identifier: Option<Arc<str>>,
     frames: Vec<u8>,
+    /// See `Answer::echoes`.
+    echoes: Vec<u8>,
     confirms: bool,
-}
-
-#[derive(Debug, Deserialize)]
-pub(crate) struct Message {
-    command: Verb,
-    pub(crate) identifier: Arc<str>,
-    data: Option<String>,
-    /// The gem's script adds it to Turbo's subscribes.
-    since: Option<String>,
-}
-
-#[derive(Debug, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Verb {
-    Subscribe,
-    Unsubscribe,
-    Message,
-}
-
-#[derive(Debug, Deserialize)]
-pub(crate) struct Identifier {
-    channel: String,
-    pub(crate) signed_stream_name: Option<String>,
-}
-
-impl Identifier {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        (text.len() <= IDENTIFIER_LEN_MAX).then(|| serde_json::from_str(text).ok())?
-    }
-}
-
-pub fn ping(unix_s: u64) -> Bytes {
-    json_frame(&json!({ "type": "ping", "message": unix_s }))
-}
-
-/// The error for an invalid or too large frame. The close frame follows it.
-pub fn bad_frame(message: &str) -> Bytes {
-    disconnect_frame("invalid_request", false, message)
-}
-
-/// The last frames of a connection, including the close frame.
-pub fn close(next: Reconnect, message: &str) -> Bytes {
-    closing(&match next {
-        Reconnect::AtOnce => disconnect_frame("server_restart", true, message),
-        Reconnect::Later => disconnect_frame("remote", true, message),
-        Reconnect::Never => disconnect_frame("unauthorized", false, message),
-    })
-}
-
-fn disconnect_frame(reason: &str, reconnect: bool, message: &str) -> Bytes {
-    let frame = json!({ "type": "disconnect", "reason": reason, "reconnect": reconnect, "message": message });
-    json_frame(&frame)
-}
-
-fn closing(frames: &[u8]) -> Bytes {
-    [frames, &close_frame(GOING_AWAY, "")].concat().into()
-}
-
-fn rejection(identifier: &str) -> Bytes {
-    json_frame(&json!({ "identifier": identifier, "type": "reject_subscription" }))
 }
 
 fn refuse(identifier: &str, reason: Rejection, reply: Bytes) -> Command {
@@ -198,6 +145,7 @@ impl CableSocket {
             subscriptions: Vec::new(),
             routes: Routes::default(),
             has_loss: false,
+            queued: None,
         }
     }
 
@@ -213,7 +161,7 @@ impl CableSocket {
         self.subscriptions.iter_mut().find(|it| *it.identifier == *identifier)
     }
 
-    fn class(&self, identifier: &str) -> Option<&Class> {
+    fn class(&self, identifier: &str) -> Option<&ClassState> {
         self.find(identifier)?.class.as_deref()
     }
 
@@ -229,6 +177,7 @@ impl CableSocket {
                 "send a JSON object with command and identifier",
             )));
         };
+        let since = since.map(|it| if it.len() > SINCE_LEN_MAX { LOST.to_owned() } else { it });
         match (command, data) {
             (Verb::Subscribe, _) => self
                 .subscribe(&identifier, since, max)
@@ -257,10 +206,10 @@ impl CableSocket {
         if self.subscriptions.len() >= max {
             return Err(TOO_MANY_CHANNELS);
         }
-        let (is_turbo, is_checked) = (signed.is_some(), self.connection.is_some());
+        let (is_turbo, is_accepted) = (signed.is_some(), self.connection.is_some());
         let checks_turbo = self.connection.as_ref().is_some_and(|it| it.checks_turbo);
         let stream = if channel == TURBO_CHANNEL && !checks_turbo {
-            verified_stream(&self.verifier, &signed.unwrap_or_default(), is_checked)
+            verified_stream(&self.verifier, &signed.unwrap_or_default(), is_accepted)
         } else {
             Err(NO_CLASSES)
         };
@@ -268,18 +217,13 @@ impl CableSocket {
             Ok(name) if self.routes.of(name.as_bytes()).len() >= IDENTIFIERS_PER_STREAM_MAX => {
                 return Err(BAD_IDENTIFIER);
             }
-            Err(reason) if !is_checked => return Err(reason),
+            Err(reason) if !is_accepted => return Err(reason),
             // Rails may have a key that the node lacks.
             stream => stream.ok(),
         };
         let (identifier, class) = (identifier.clone(), stream.is_none().then(Box::default));
-        let new = Subscription {
-            identifier: identifier.clone(),
-            is_turbo,
-            has_loss: false,
-            since,
-            class,
-        };
+        let new =
+            Subscription { identifier: identifier.clone(), is_turbo, loss: None, since, class };
         self.subscriptions.push(new);
         let Some(stream) = stream else {
             return Ok(Command::Call(Request::Subscribe { identifier }));
@@ -322,20 +266,25 @@ impl CableSocket {
         position: Option<&Position>,
         is_recovered: bool,
     ) -> Bytes {
-        let Change { identifier, mut frames, confirms, since: used, .. } = change;
+        let Change { identifier, mut frames, echoes, confirms, since: replayed, .. } = change;
         let confirmed = identifier.filter(|_| confirms);
         if let Some(subscription) = confirmed.and_then(|it| self.find_mut(&it)) {
             let since = subscription.since.take();
             // A time belongs to a page that was just rendered. A refresh could repeat without end.
-            let returns = used.is_some_and(|it| Position::parse(&it).is_some());
-            subscription.has_loss |= since.as_deref() == Some(LOST) || returns && !is_recovered;
+            let returns =
+                since.as_deref().is_some_and(|it| it == LOST || Position::parse(it).is_some());
+            let has_loss = returns && !is_recovered;
+            subscription.loss = has_loss.then_some(Loss::Due).or(subscription.loss);
             let mut frame =
                 json!({ "identifier": subscription.identifier, "type": "confirm_subscription" });
-            if let Some(position) = position.filter(|_| since.is_some() && !subscription.has_loss) {
+            if let Some(position) = position.filter(|_| since.is_some() && !has_loss) {
                 frame["position"] = position.to_string().into();
             }
             frames.extend_from_slice(&json_frame(&frame));
-            self.has_loss |= subscription.has_loss;
+            self.has_loss |= has_loss;
+        }
+        if replayed.is_none() || position.is_none() {
+            frames.extend(echoes);
         }
         frames.into()
     }
@@ -343,102 +292,6 @@ impl CableSocket {
     /// Ends a subscription whose stream the node has refused. Returns the reply, and the next action.
     pub fn refused(&mut self, identifier: Arc<str>) -> (Bytes, Command) {
         (rejection(&identifier), self.unsubscribe(identifier))
-    }
-
-    /// The members of a call, as a JSON object.
-    pub fn call(&self, request: &Request) -> String {
-        let connection = self.connection.as_ref().filter(|_| request.identifier().is_some());
-        let state = request.identifier().and_then(|it| self.class(it)?.state.as_deref());
-        let call = Call { request, connection: connection.map(|it| &*it.state), state };
-        serde_json::to_string(&call).expect("texts can be encoded")
-    }
-
-    /// Like `call`, for the end of the connection. `None` if no class has code for that.
-    pub fn leave(&self) -> Option<String> {
-        let connection = self.connection.as_ref()?;
-        let leaving = self.subscriptions.iter().filter_map(|it| {
-            let class = it.class.as_ref().filter(|class| class.needs_leave)?;
-            Some(json!({ "identifier": it.identifier, "state": class.state }))
-        });
-        let leaving: Vec<_> = leaving.collect();
-        let call = || json!({ "command": "disconnect", "connection": connection.state, "subscriptions": leaving });
-        (connection.needs_leave || !leaving.is_empty()).then(|| call().to_string())
-    }
-
-    /// Applies an answer of Rails.
-    pub fn answered(&mut self, request: &Request, mut answer: Answer, now: Time) -> Command {
-        let mut frames = Vec::new();
-        for frame in &answer.frames {
-            put_frame(&mut frames, WebFrame::Text, frame.get().as_bytes());
-        }
-        let Some(identifier) = request.identifier().cloned() else {
-            return self.connected(answer, frames);
-        };
-        if let Some((connection, state)) = self.connection.as_mut().zip(answer.connection.take()) {
-            connection.state = state;
-        }
-        let is_subscribe = matches!(request, Request::Subscribe { .. });
-        let is_rejected = is_subscribe && answer.status == Status::Rejected;
-        let change = if is_rejected || matches!(request, Request::Unsubscribe { .. }) {
-            frames.extend(is_rejected.then(|| rejection(&identifier)).unwrap_or_default());
-            self.forget(identifier)
-        } else {
-            if let Some(class) = self.find_mut(&identifier).and_then(|it| it.class.as_mut()) {
-                class.update(&mut answer, now);
-            }
-            match &answer.streams {
-                Some(streams) => self.set_streams(identifier, streams),
-                None => Change { identifier: Some(identifier), ..Change::default() },
-            }
-        };
-        if answer.close {
-            return Command::Close(closing(&frames));
-        }
-        let confirms = is_subscribe && answer.status == Status::Ok;
-        Command::Change(Change { frames, confirms, ..change })
-    }
-
-    /// Only the gem answers with a state, so no other handler can let a page in by mistake.
-    fn connected(&mut self, answer: Answer, mut frames: Vec<u8>) -> Command {
-        let Answer { status, connection, streams, leave: needs_leave, checks_turbo, .. } = answer;
-        match (status, connection) {
-            (Status::Ok, Some(state)) => {
-                let internal = streams.into_iter().flatten().next();
-                let added = Vec::from_iter(internal.clone());
-                let connection = Connection { state, needs_leave, checks_turbo, internal };
-                self.connection = Some(Box::new(connection));
-                if answer.close {
-                    return Command::Close(closing(&frames));
-                }
-                frames.extend_from_slice(&Self::welcome());
-                Command::Change(Change { added, frames, ..Change::default() })
-            }
-            (Status::Rejected, _) if !frames.is_empty() => Command::Close(closing(&frames)),
-            (Status::Rejected, _) => {
-                Command::Close(close(Reconnect::Never, "Rails has refused the connection"))
-            }
-            _ => Command::Close(close(Reconnect::Later, "Rails has failed; see its log")),
-        }
-    }
-
-    fn timers(&self) -> impl Iterator<Item = (Time, &Arc<str>, usize)> {
-        self.subscriptions.iter().flat_map(|it| {
-            let timers = it.class.iter().flat_map(|class| &class.timers).enumerate();
-            timers.map(move |(index, (due, _))| (*due, &it.identifier, index))
-        })
-    }
-
-    pub fn next_tick(&self) -> Option<Time> {
-        self.timers().map(|(due, ..)| due).min()
-    }
-
-    /// The timer that is most overdue. A late timer runs once, and does not catch up.
-    pub fn take_tick(&mut self, now: Time) -> Option<Request> {
-        let (_, identifier, timer) = self.timers().filter(|(due, ..)| *due <= now).min()?;
-        let identifier = identifier.clone();
-        let (due, period) = &mut self.find_mut(&identifier)?.class.as_mut()?.timers[timer];
-        *due = Some(*due + *period).filter(|next| *next > now).unwrap_or(now + *period);
-        Some(Request::Tick { identifier, timer })
     }
 
     /// Passes the frames of a batch to `write`. An error has the last frames of the connection.
@@ -455,7 +308,9 @@ impl CableSocket {
             return Err(closing(&json_frame(&frame)));
         }
         for route in self.routes.of(stream) {
-            let has_positions = route.style.has_positions && !self.has_loss;
+            let has_loss =
+                self.has_loss && self.find(&route.identifier).is_some_and(|it| it.loss.is_some());
+            let has_positions = route.style.has_positions && !has_loss;
             let style = Style { has_positions, ..route.style };
             write(batch.custom_form(route.form(style), || {
                 stream::frames(batch, &route.identifier, style)
@@ -471,7 +326,7 @@ impl CableSocket {
         for route in self.routes.all().iter().filter(|it| is_affected(&it.stream)) {
             match self.subscriptions.iter_mut().find(|it| it.identifier == route.identifier) {
                 Some(subscription) if subscription.is_turbo => {
-                    (subscription.has_loss, self.has_loss) = (true, true)
+                    (subscription.loss, self.has_loss) = (Some(Loss::Due), true)
                 }
                 _ => must_reconnect = true,
             }
@@ -479,29 +334,32 @@ impl CableSocket {
         if must_reconnect { Err(close(Reconnect::AtOnce, "messages may be lost")) } else { Ok(()) }
     }
 
-    pub const fn has_loss(&self) -> bool {
-        self.has_loss
+    /// Whether `take_loss_actions` has an action.
+    pub fn needs_loss_actions(&self) -> bool {
+        self.has_loss && self.queued.is_none()
     }
 
-    /// The action for each subscription with a loss.
+    /// The action for each subscription with a loss. Pass it to `note_written` when it is written.
     pub fn take_loss_actions(&mut self) -> Bytes {
-        let action = loss_action(&self.verifier);
-        self.has_loss = false;
-        let frames = self.subscriptions.iter_mut().filter_map(|it| {
-            let frame = || json_frame(&json!({ "identifier": it.identifier, "message": action }));
-            std::mem::take(&mut it.has_loss).then(frame)
-        });
-        frames.flatten().collect()
+        let (action, mut frames) = (loss_action(&self.verifier), Vec::new());
+        for Subscription { identifier, loss, .. } in
+            self.subscriptions.iter_mut().filter(|it| it.loss.is_some())
+        {
+            frames.extend(json_frame(&json!({ "identifier": identifier, "message": action })));
+            *loss = Some(Loss::Queued);
+        }
+        self.has_loss = !frames.is_empty();
+        self.queued = self.has_loss.then(|| frames.into());
+        self.queued.clone().unwrap_or_default()
     }
-}
 
-impl Class {
-    fn update(&mut self, answer: &mut Answer, now: Time) {
-        self.state = answer.state.take().or(self.state.take());
-        self.needs_leave |= answer.leave;
-        if let Some(periods) = answer.timers.take() {
-            let periods = periods.into_iter().map(|ms| Duration::from_millis(ms.into()));
-            self.timers = periods.map(|period| (now + period, period)).collect();
+    /// Notes frames that leave the page's mailbox.
+    pub fn note_written(&mut self, frames: &Bytes) {
+        if self.queued.take_if(|queued| queued == frames).is_some() {
+            for subscription in &mut self.subscriptions {
+                subscription.loss.take_if(|loss| *loss == Loss::Queued);
+            }
+            self.has_loss = self.subscriptions.iter().any(|it| it.loss.is_some());
         }
     }
 }

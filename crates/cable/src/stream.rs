@@ -31,17 +31,17 @@ const UNCHECKED: Rejection = Rejection {
               turbo_stream_from, and the address of action_cable_meta_tag",
 };
 
-/// The name of the stream in `DATA--DIGEST`. `is_checked` is whether Rails has accepted the page.
+/// The name of the stream in `DATA--DIGEST`. `is_accepted` is whether Rails has accepted the page.
 pub fn verified_stream(
     verifier: &Verifier,
     signed: &str,
-    is_checked: bool,
+    is_accepted: bool,
 ) -> Result<String, Rejection> {
     let (data, digest) = signed.rsplit_once("--").ok_or(BAD_SIGNATURE)?;
     if !verifier.verifies(data, digest) {
         if !verifier.verifies_for_checked_page(data, digest) {
             return Err(BAD_SIGNATURE);
-        } else if !is_checked {
+        } else if !is_accepted {
             return Err(UNCHECKED);
         }
     }

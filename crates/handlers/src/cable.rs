@@ -11,7 +11,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::json;
-use waxwing_base::types::{Namespace, SessionId};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_broker::Authenticator;
 use waxwing_cable::{Answer, Status};
 use waxwing_runtime::supervise::Clock;
@@ -23,6 +25,14 @@ use crate::state::merged;
 use crate::{Channel, Handlers, Stay, split_answers};
 
 const KIND: &str = "cable";
+/// A larger call has its own request, so that a list stays below the 1 MiB that proxies accept.
+const SHARED_BYTES_MAX: usize = 24 << 10;
+/// The last calls that wait for Rails or run there. Actions queue behind them.
+pub(super) const LAST_CALLS_MAX: usize = 64;
+/// A last call starts only within this time, so that it ends before its stay repeats it.
+const LAST_CALL_WAIT: Duration = Duration::from_millis(900);
+/// A last call that has failed for this long may be the cause, and must not fail others.
+const ALONE_AFTER: Duration = Duration::from_secs(15);
 
 #[derive(Debug)]
 pub(super) struct CableCalls;
@@ -33,13 +43,17 @@ impl Protocol for CableCalls {
     type FollowUp = Infallible;
     type Error = CallError;
 
-    /// Below the time after which a stay repeats its call.
+    /// With `LAST_CALL_WAIT`, less than the 20 s after which a stay repeats its call.
     const ANSWER_WITHIN: Duration = Duration::from_secs(19);
 
     fn parse(body: &Bytes, calls: &[Call], is_list: bool) -> Result<Vec<Answer>, String> {
         let answers = split_answers(body, calls.len(), is_list)?.into_iter();
-        let answers: Result<_, _> = answers.map(|it| serde_json::from_str(it.get())).collect();
-        answers.map_err(|_| "is not that of the gem for a socket".to_owned())
+        Ok(answers.map(|it| serde_json::from_str(it.get()).unwrap_or_default()).collect())
+    }
+
+    fn failure(answer: &Answer) -> Option<RequestError> {
+        let what = "lacks the members that the gem sends for a socket";
+        (answer.status == Status::Invalid).then(|| RequestError::Invalid(what.to_owned()))
     }
 
     fn advice(why: &RequestError) -> &'static str {
@@ -62,6 +76,7 @@ pub struct Rails {
     pub(super) backends: Arc<Backends<CableCalls>>,
     pub(super) authenticator: Authenticator,
     pub(super) clock: Clock,
+    pub(super) last_calls: Arc<Semaphore>,
     /// See `Handlers::open_calls`.
     pub(super) open_calls: std::sync::Weak<()>,
 }
@@ -81,25 +96,56 @@ pub struct RailsCall<'a> {
 impl Rails {
     /// Sends a call until Rails has run it, or it fails.
     pub async fn call(&self, call: RailsCall<'_>) -> Result<Answer, CallError> {
+        self.call_until(call, None).await
+    }
+
+    /// Sends the call of a stay. `passed` is the time since its first attempt.
+    pub(super) async fn last_call(
+        &self,
+        channel: &Channel,
+        members: &str,
+        passed: Duration,
+    ) -> Result<Answer, CallError> {
+        let (last_start, _counted) = (self.clock.now() + LAST_CALL_WAIT, self.open_calls.upgrade());
+        let permit = timeout(LAST_CALL_WAIT, self.last_calls.acquire()).await;
+        let _permit = permit.map_err(|_| CallError::Busy)?;
+        let (namespace, client, goes_alone) =
+            (&channel.namespace, channel.client, passed >= ALONE_AFTER);
+        let call = RailsCall { namespace, client, members, may_repeat: true, goes_alone };
+        self.call_until(call, Some(last_start)).await
+    }
+
+    async fn call_until(
+        &self,
+        call: RailsCall<'_>,
+        last_start: Option<Time>,
+    ) -> Result<Answer, CallError> {
         let RailsCall { namespace, client, members, may_repeat, goes_alone } = call;
         let _counted = self.open_calls.upgrade();
-        let handler = self.authenticator.policy().and_then(|it| it.cable_handler(namespace));
-        let handler = Arc::new(handler.ok_or(CallError::Down)?);
-        let id = random_id(KIND);
+        let policy = self.authenticator.policy().ok_or(CallError::Down)?;
+        let handler = policy.cable_handler(namespace).ok_or(CallError::Down)?;
+        let default =
+            policy.app_of(namespace.as_str()).and_then(|app| app.default_namespace.as_ref());
+        let tenant = Some(namespace).filter(|it| default != Some(it));
+        let (handler, id) = (Arc::new(handler), random_id(KIND));
         let envelope = json!({
-            "id": id, "type": KIND, "time": self.clock.unix_ms(),
-            "namespace": namespace.as_str(), "client": client.to_string(),
+            "id": id, "type": KIND, "time": self.clock.unix_ms(), "client": client.to_string(),
+            "namespace": namespace.as_str(), "tenant": tenant.map(Namespace::as_str),
         });
         let body = merged(&envelope.to_string(), members).into();
+        let goes_alone = goes_alone || members.len() > SHARED_BYTES_MAX;
         let call = Call { id, kind: KIND, body, needs_body: true, goes_alone, may_repeat };
         let backend = self.backends.of(namespace, handler.url());
-        loop {
+        while last_start.is_none_or(|last| self.clock.now() <= last) {
             let GuardedAnswer { answer, .. } =
                 backend.call(&handler, client, call.clone(), None).await?;
-            if answer.status != Status::Again {
-                return Ok(answer);
+            match answer.status {
+                Status::Again => {}
+                Status::Invalid => return Err(CallError::NoAnswer),
+                Status::Ok | Status::Rejected | Status::Failed => return Ok(answer),
             }
         }
+        Err(CallError::Busy)
     }
 }
 

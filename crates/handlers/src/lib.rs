@@ -157,6 +157,7 @@ impl Handlers {
             backends: Arc::new(Backends::new(backend_deps)),
             authenticator: deps.authenticator.clone(),
             clock: deps.clock,
+            last_calls: Arc::new(tokio::sync::Semaphore::new(cable::LAST_CALLS_MAX)),
             open_calls: Arc::downgrade(&open_calls),
         };
         let stays = Stays::new(StaysDeps {

@@ -1,11 +1,11 @@
 //! Decides which web pages may connect, and answers CORS preflight requests.
 //!
-//! A node reads no cookies, so a page can't act as a user whose token it lacks. Rails receives those
-//! of its sockets, and checks their origin itself.
+//! A node reads no cookies, so a page can't act as a user whose token it lacks. Rails receives the
+//! cookies of its sockets, and checks their origin itself.
 //!
-//! On a node that requires no keys, any page could act as its visitor. Only pages of this machine may connect
-//! there, and only under a name of this machine. The owner of a foreign page can let its name lead
-//! to this machine. `waxwing dev` also admits the pages that the application's file names.
+//! On a node that requires no keys, any page could act as its visitor. Only pages of this machine may
+//! connect there, and only under a name of this machine. The owner of a foreign page can let its name
+//! lead to this machine. `waxwing dev` also admits the pages that the application's file names.
 //!
 //! A proxy in front of the node may use cookies. So only listed pages may send theirs, and pages of
 //! this machine if the node requires no keys.

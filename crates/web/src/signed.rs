@@ -6,7 +6,8 @@
 //! - `pace` keeps many pages from overloading Rails.
 //! - `pusher_api` answers the HTTP requests of Pusher's libraries.
 //!
-//! Invariant: a page uses nothing of its namespace's quota before its first allowed subscription.
+//! Invariant: a page uses nothing of its namespace's quota before its backend has allowed a
+//! subscription or the connection.
 
 mod cable;
 mod pace;

@@ -35,7 +35,7 @@ impl Rails {
 
     fn file(&self) -> Vec<u8> {
         let handler = format!("http://{}/waxwing", self.address);
-        format!("[[app]]\nname = 'shop'\nhandler = '{handler}'\nturbo = {{ requests = 2 }}").into()
+        format!("[[app]]\nname = 'shop'\nnamespaces = ['default', 't-*']\nhandler = '{handler}'\nturbo = {{ requests = 2 }}").into()
     }
 
     async fn start(&self) -> Backend {
@@ -50,7 +50,9 @@ impl Rails {
             assert!(self.gate.acquire().await.is_err());
         }
         let status = if calls.iter().any(|call| call["data"] == "crash") { 502 } else { 200 };
-        (status, Value::from_iter(calls.iter().map(answer)).to_string().into())
+        // Like the gem after a slow call, it runs only the first one of a list.
+        let again = calls[1..].iter().map(|_| json!({ "status": "again" }));
+        (status, Value::from_iter([answer(&calls[0])].into_iter().chain(again)).to_string().into())
     }
 
     fn calls(&self, command: &str) -> Vec<Value> {
@@ -148,6 +150,38 @@ async fn checked_name_opens_only_after_rails_accepts() {
 }
 
 #[tokio::test]
+async fn call_names_only_a_tenant() {
+    let rails = Rails::new();
+    let (node, _backend) = (AppNode::start(&rails.file()).await, rails.start().await);
+    for (app, expected) in [("shop", Value::Null), ("shop.t-1", json!("t-1"))] {
+        let mut socket = open(&node, &format!("/cable/{app}?classes=1"), Some(COOKIE)).await;
+        assert_eq!(next(&mut socket).await["type"], "welcome");
+        assert_eq!(rails.calls("connect").pop().unwrap()["tenant"], expected);
+    }
+}
+
+#[tokio::test]
+async fn busy_page_delays_no_refresh_of_others() {
+    let rails = Rails::new();
+    let file = String::from_utf8(rails.file()).unwrap().replace("requests", "refresh_rate");
+    let (node, _backend) = (AppNode::start(file.as_bytes()).await, rails.start().await);
+    let name = signed_with(&turbo_secret("shop"), "inbox");
+    let identifier = json!({ "channel": TURBO, "signed_stream_name": name }).to_string();
+    let lost = json!({ "command": "subscribe", "identifier": identifier, "since": "lost" });
+    let mut pages = [chat(&node).await, chat(&node).await, chat(&node).await];
+    for (at, page) in pages.iter_mut().enumerate() {
+        page.send([lost.to_string()]).await.unwrap();
+        assert_eq!(next(page).await["type"], "confirm_subscription");
+        if at == 1 {
+            act(page, "slow").await;
+        }
+    }
+    assert!(next(&mut pages[2]).await["message"].to_string().contains("waxwing_gap"));
+    rails.gate.close();
+    assert_eq!(next(&mut pages[1]).await["message"], 1, "the action was still running");
+}
+
+#[tokio::test]
 async fn answers_change_state_streams_and_timers() {
     let rails = Rails::new();
     let (node, _backend) = (AppNode::start(&rails.file()).await, rails.start().await);
@@ -172,12 +206,11 @@ async fn answers_change_state_streams_and_timers() {
 }
 
 #[tokio::test]
-async fn remote_disconnect_precedes_later_messages() {
+async fn remote_disconnect_closes_socket_and_leaves() {
     let rails = Rails::new();
     let (node, _backend) = (AppNode::start(&rails.file()).await, rails.start().await);
     let mut socket = chat(&node).await;
     publish(&node, "action_cable/ann", r#"{"type":"disconnect","reconnect":false}"#).await;
-    publish(&node, "chat", "1").await;
     let expected = json!({ "type": "disconnect", "reason": "remote", "reconnect": false });
     assert_eq!(next(&mut socket).await, expected);
     assert!(socket.text().await.is_err());

@@ -8,8 +8,8 @@ use waxwing_runtime::supervise::Shutdown;
 
 use super::Stays;
 use super::table::{DueAction, Leave};
+use crate::HandlerError;
 use crate::call::{Participant, Purpose};
-use crate::{HandlerError, RailsCall};
 
 /// Largest number of calls without an answer.
 const CALLS_MAX: usize = 1_000;
@@ -18,8 +18,6 @@ const GROUP: usize = 100;
 /// If a topic has no handler, the node drops the `leave` after this time. A node that has just
 /// started may not have the cluster's rules yet.
 const RULES_WITHIN: Duration = Duration::from_secs(60);
-/// A socket's last call that has failed for this long may be the cause, and must not fail others.
-const ALONE_AFTER: Duration = Duration::from_secs(15);
 
 impl Stays {
     /// Runs until the node stops.
@@ -103,15 +101,12 @@ impl Stays {
         let passed = deps.clock.now().since(*since);
         if channel.topic.is_empty() {
             let Some(members) = last_call else { return Ok(()) };
-            let (namespace, client) = (&channel.namespace, channel.client);
-            let call = RailsCall {
-                namespace,
-                client,
-                members,
-                may_repeat: true,
-                goes_alone: passed >= ALONE_AFTER,
-            };
-            return deps.rails.call(call).await.map(drop).map_err(|_| Time::ZERO);
+            return deps
+                .rails
+                .last_call(channel, members, passed)
+                .await
+                .map(drop)
+                .map_err(|_| Time::ZERO);
         }
         let handler = deps.authenticator.topic_handler(&channel.namespace, &channel.topic);
         let Some(handler) = handler else {

@@ -6,12 +6,11 @@
 //!   overtakes a subscribe. Messages for the page continue to flow.
 //! - A call that Rails may be running is finished even if the page has gone, so that the socket's last
 //!   call has the newest state.
-//! - Nothing follows a `remote_connections.disconnect`: no message, and no command.
+//! - Nothing follows a `remote_connections.disconnect`: no message, and no new call.
 
 mod commands;
 
 use std::borrow::Cow;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
@@ -52,7 +51,7 @@ pub(super) struct CableClient {
     /// Completes when a timer may run, or the page may leave.
     alarm: Option<BoxFuture<'static, Option<OwnedSemaphorePermit>>>,
     /// Completes when the page may receive the action for a loss.
-    refresh: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
+    refresh: Option<BoxFuture<'static, ()>>,
     /// Since when the page has to leave this node.
     leaves: Option<Time>,
     receiver: Option<EventReceiver>,
@@ -119,8 +118,7 @@ impl CableClient {
         let mut session = self.session.take().expect("one command runs at a time");
         self.alarm = None;
         self.running = Some(Box::pin(async move {
-            let result = session.carry_out(command).await;
-            drop(permit);
+            let result = session.carry_out(command, permit).await;
             (session, result)
         }));
     }
@@ -131,7 +129,7 @@ impl CableClient {
         if let Some(last) = &state.last {
             return Poll::Ready(Err(last.clone()));
         }
-        if self.refresh.is_none() && state.socket.has_loss() {
+        if self.refresh.is_none() && state.socket.needs_loss_actions() {
             self.refresh = Some(Box::pin(self.page.pace.clone().refresh_turn(&self.page.verifier)));
         }
         // The action must not overtake the confirmation, which a running command may still hold.
@@ -239,7 +237,7 @@ impl SocketClient for CableClient {
     }
 
     /// Otherwise a page could delay its disconnect by not reading, and continue to act.
-    fn must_read(&self) -> bool {
+    fn pauses_while_blocked(&self) -> bool {
         self.has_classes
     }
 
@@ -259,13 +257,11 @@ impl SocketClient for CableClient {
                 _ if state.last.is_some() => break,
                 MailboxEntry::Batch(batch) => state.socket.messages(batch, |run| runs.push(run)),
                 MailboxEntry::Event(run) => {
+                    state.socket.note_written(run);
                     runs.push(Cow::Borrowed(run));
                     Ok(())
                 }
-                MailboxEntry::Gap(gap) => {
-                    state.waker.wake_by_ref();
-                    state.socket.gap(|topic| is_in_gap(gap, topic))
-                }
+                MailboxEntry::Gap(gap) => state.socket.gap(|topic| is_in_gap(gap, topic)),
                 // Pages have no patterns, and only send queues have the last two.
                 MailboxEntry::Match(_)
                 | MailboxEntry::InterestBarrier(_)
@@ -273,7 +269,7 @@ impl SocketClient for CableClient {
             };
             state.last = result.err().map(LastFrames);
         }
-        if state.last.is_some() {
+        if state.last.is_some() || self.refresh.is_none() && state.socket.needs_loss_actions() {
             state.waker.wake_by_ref();
         }
         drop(state);

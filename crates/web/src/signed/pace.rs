@@ -7,10 +7,12 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 use waxwing_base::types::{Namespace, Time};
 use waxwing_rights::signatures::Verifier;
+use waxwing_runtime::supervise::Task;
 
 use crate::WebInner;
 
@@ -54,16 +56,26 @@ impl Pace {
         verifier: &Verifier,
     ) -> impl Future<Output = ()> + Send + use<> {
         let pause = Duration::from_secs(1) / verifier.refresh_rate();
-        async move {
-            let clock = self.shared.deps.clock;
-            let mut next = self.refreshes.lock().await;
-            if *next > clock.now() {
-                tokio::time::sleep(next.since(clock.now())).await;
-                *next = *next + pause;
-            } else {
-                *next = clock.now() + pause;
+        let (supervisor, (mut due, turn)) =
+            (self.shared.deps.supervisor.clone(), oneshot::channel());
+        // The page may not poll its future for a long time, so a task keeps its place.
+        supervisor.spawn_unlisted(Task::HandlerCalls, async move {
+            tokio::select! {
+                () = self.take_turn(pause) => { let _ = due.send(()); }
+                () = due.closed() => {}
+                () = self.shared.deps.supervisor.shutdown().cancelled() => {}
             }
+        });
+        turn.map(drop)
+    }
+
+    async fn take_turn(&self, pause: Duration) {
+        let mut next = self.refreshes.lock().await;
+        let now = self.shared.deps.clock.now();
+        if *next > now {
+            tokio::time::sleep(next.since(now)).await;
         }
+        *next = now.max(*next) + pause;
     }
 }
 

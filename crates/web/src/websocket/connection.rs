@@ -212,7 +212,8 @@ impl<C: SocketClient> Connection<C> {
     }
 
     fn may_receive(&self) -> bool {
-        self.client.may_receive() && (!self.client.must_read() || self.socket.output.is_empty())
+        self.client.may_receive()
+            && (!self.client.pauses_while_blocked() || self.socket.output.is_empty())
     }
 
     /// Waits until the client may send more, and has done so.

@@ -68,8 +68,8 @@ pub(crate) trait SocketClient: Send + 'static {
     /// The connection reads nothing while this is `false`.
     fn may_receive(&self) -> bool;
 
-    /// Whether the connection also reads nothing while the client does not read its messages.
-    fn must_read(&self) -> bool {
+    /// Whether the connection stops reading while its output waits for the client.
+    fn pauses_while_blocked(&self) -> bool {
         false
     }
 

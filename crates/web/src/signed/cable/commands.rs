@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
+use tokio::sync::OwnedSemaphorePermit;
 use waxwing_broker::{EventReceiver, RequestKind};
 use waxwing_cable::{Answer, Change, Command, Request, close};
 use waxwing_front::signed::Reconnect;
@@ -35,12 +36,12 @@ const QUIET_TIME: Duration = Duration::from_millis(100);
 const RAILS_DOWN: Refusal = Refusal::new(
     StatusCode::SERVICE_UNAVAILABLE,
     "handler_down",
-    "Rails has not answered for 60 s; run `waxwing status` for the cause",
+    "Rails has not answered for 60 s; run `waxwing handler` for the cause",
 );
 const ACTION_UNCLEAR: Refusal = Refusal::new(
     StatusCode::SERVICE_UNAVAILABLE,
     "handler_no_answer",
-    "Rails gave no answer to an action, and may have run it; run `waxwing status` for the cause",
+    "Rails gave no answer to an action, and may have run it; run `waxwing handler` for the cause",
 );
 
 pub(super) struct CableSession {
@@ -75,7 +76,12 @@ impl CableSession {
         }
     }
 
-    pub(super) async fn carry_out(&mut self, command: Command) -> Result<(), LastFrames> {
+    /// `permit` counts a timer until its call has ended.
+    pub(super) async fn carry_out(
+        &mut self,
+        command: Command,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Result<(), LastFrames> {
         let mut next = Some(command);
         while let Some(command) = next {
             next = match command {
@@ -92,6 +98,7 @@ impl CableSession {
                 }
             };
         }
+        drop(permit);
         // The next command waits while the mailbox is full. A new mailbox has no reader yet.
         if let Some(session) = &self.session.attachment
             && self.session.receiver.is_none()
@@ -261,6 +268,9 @@ impl CableSession {
         let Page { shared, verifier, pace, state } = &*self.page;
         let members = {
             let mut state = state.lock();
+            if state.last.is_some() {
+                return Err(CallError::Busy);
+            }
             state.is_calling = true;
             state.socket.call(request)
         };
