@@ -74,6 +74,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   throughput  messages and deliveries per second
   presence    time and memory of presences
   handlers    joins and events that handlers decide
+  channels    Rails' channel classes on three nodes, beside Action Cable; needs root
   live        calls, times and memory of live pages: 5,000 viewers of one part, and events
   jobs        Waxwing, graphile-worker, pg-boss and BullMQ take turns; a million waiting jobs
   state       events per second of one topic with state and of 1,000; times of their replies

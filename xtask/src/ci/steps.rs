@@ -187,7 +187,8 @@ pub(crate) const STEPS: &[CiStep] = &[
         .when(When::Never)
         .lanes(ALL_LANES),
     check("ruby", "the gem, with Debian's Ruby and the current one", ruby),
-    check("rails", "the recipe for Rails in a new application", rails).if_changed(RAILS),
+    check("rails", "the recipe for Rails, and channels beside Action Cable", rails)
+        .if_changed(RAILS),
     check("java", "the example in Java through a drain and a kill", java)
         .if_changed("scripts/checks/java_example.py examples/java/ docs/other-languages.md"),
     check("browsers", "phoenix.js, supabase-js, pages", browsers)
@@ -219,9 +220,11 @@ pub(crate) const STEPS: &[CiStep] = &[
     check("workers", "jobs that compute, hang, leak, fork and crash", workers)
         .if_changed("scripts/checks/database_workers.py scripts/checks/database_run/rough")
         .node_client(Read),
+    // Single calls share a commit only if the handler answers two of them within 20 ms.
     check("state", "topics with state under faults, beside the latest release", released::state)
         .if_changed("scripts/checks/state_faults.py scripts/checks/database_run/auction")
         .needs(WITH_LATEST)
+        .lanes(ALL_LANES)
         .node_client(Read),
     check("policies", "row policies of changes", || python("scripts/checks/changes_policies.py"))
         .if_changed("scripts/checks/changes_policies.py scripts/checks/database_run/policies"),
@@ -282,8 +285,9 @@ const WITH_LATEST: &[&str] = &["latest-program", "build", "pip", "npm"];
 // Script paths that are too long for the table. A change of a client runs the contract too.
 const CONTRACT: &str =
     "scripts/checks/contract.py scripts/checks/client_contract/ clients/ crates/client/";
-const RAILS: &str = "scripts/checks/rails_recipe scripts/checks/frameworks/rails/ \
-    clients/ruby/lib/ clients/ruby/test/rails/ scripts/checks/debian13.py docs/recipes/rails.md";
+const RAILS: &str = "scripts/checks/rails_ scripts/checks/frameworks/rails/ crates/cable/ \
+    clients/ruby/lib/ clients/ruby/test/rails/ clients/ruby/test/cable/ scripts/checks/debian13.py \
+    docs/recipes/rails.md";
 const TROUBLES: &str = "scripts/checks/client_contract/troubles.py \
     scripts/checks/client_contract/load.py scripts/checks/client_contract/ports.mjs";
 const DEPLOYMENT: &str = "scripts/checks/deploy-test.sh scripts/checks/deploy_generated.py \
@@ -363,7 +367,7 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
     scripts/checks/database_workers.py scripts/checks/clients/sentinel.py \
     scripts/checks/clients/sentinel_clients.py scripts/checks/clients/sentinel_servers.py \
     scripts/checks/restarts.py scripts/checks/deploy_systemd.py scripts/checks/sick_nodes.py \
-    scripts/checks/ruby_worker.py scripts/checks/debian13.py \
+    scripts/checks/ruby_worker.py scripts/checks/debian13.py scripts/checks/rails_channels.py \
     scripts/checks/ruby_gem.py scripts/checks/rails_recipe.py scripts/checks/java_example.py \
     scripts/checks/memory.py scripts/checks/deploy_proxies.py scripts/checks/openapi.py \
     scripts/checks/memory_floods.py scripts/checks/memory_site.py scripts/checks/memory_wire.py \
@@ -373,7 +377,8 @@ const TYPED_SCRIPTS: &str = "scripts/bench/run.py scripts/bench/chart.py \
 
 /// The modules that follow the rules of the client for Node.js.
 const LINTED_MODULES: &str = "scripts/checks/frameworks/*.mjs scripts/checks/client_contract/*.mjs \
-    scripts/checks/rails_recipe/*.mjs scripts/checks/recipes/*.mjs \
+    scripts/checks/rails_recipe/*.mjs scripts/checks/rails_channels/*.mjs \
+    clients/ruby/lib/waxwing/pages/*.js scripts/checks/recipes/*.mjs \
     scripts/checks/untidy/**/*.mjs scripts/checks/gateways.mjs \
     scripts/bench/clients/*.mjs";
 
@@ -613,7 +618,8 @@ fn ruby() -> Result<()> {
 fn rails() -> Result<()> {
     // Runs without this step don't need this package.
     apt::install(&[optional("test -x /usr/sbin/debootstrap", "debootstrap")])?;
-    python("scripts/checks/rails_recipe.py")
+    python("scripts/checks/rails_recipe.py")?;
+    python("scripts/checks/rails_channels.py")
 }
 
 fn java() -> Result<()> {
