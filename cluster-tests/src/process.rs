@@ -56,6 +56,10 @@ impl Process {
         Ok(Self { child })
     }
 
+    pub fn close_input(&mut self) {
+        drop(self.child.stdin.take());
+    }
+
     pub fn id(&self) -> u32 {
         self.child.id()
     }

@@ -220,7 +220,7 @@ async fn run(
 }
 
 /// Closes the ports and ends all attachments. Requests that have begun still complete.
-fn end_clients(parts: &Parts, reason: &str) {
+pub(super) fn end_clients(parts: &Parts, reason: &str) {
     parts.broker.close_ports();
     parts.broker.close_all(reason);
     parts.broker.end_requests();

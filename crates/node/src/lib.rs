@@ -166,15 +166,23 @@ impl Node {
         self.handle.clone()
     }
 
-    /// Ends the node at once when the other end of its standard input closes, which must be a pipe.
+    /// Ends the node when the other end of its standard input closes, which must be a pipe. The other
+    /// nodes of `waxwing dev` end at the same time, so it first sends each `leave` itself.
     pub fn end_with_parent(&self) -> anyhow::Result<()> {
         let pipe = parent::pipe().map_err(|error| {
             anyhow::anyhow!("--exit-with-parent needs a pipe as standard input: {error}")
         })?;
-        let supervisor = self.handle.parts.supervisor.clone();
+        let parts = self.handle.parts.clone();
+        let supervisor = parts.supervisor.clone();
         supervisor.clone().spawn(Task::ParentWatch, async move {
             tokio::select! {
-                () = parent::ended(pipe) => supervisor.fail("the process that started this node has ended".to_owned()),
+                () = parent::ended(pipe) => {
+                    if parts.handlers.records() > 0 {
+                        drain::end_clients(&parts, parent::ENDED);
+                        parts.handlers.send_last_leaves(parent::LEAVE_TIME).await;
+                    }
+                    supervisor.fail(parent::ENDED.to_owned());
+                }
                 () = supervisor.shutdown().cancelled() => {}
             }
         });

@@ -5,10 +5,15 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileTypeExt;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::UnixStream;
 use tokio::net::unix::pipe::Receiver;
+
+pub(super) const ENDED: &str = "the process that started this node has ended";
+/// How long the node waits for handlers at its end. `waxwing dev` kills it after 3 seconds.
+pub(super) const LEAVE_TIME: Duration = Duration::from_secs(2);
 
 pub(super) type Pipe = Box<dyn AsyncRead + Send + Unpin>;
 

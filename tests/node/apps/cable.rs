@@ -50,9 +50,9 @@ impl Rails {
             assert!(self.gate.acquire().await.is_err());
         }
         let status = if calls.iter().any(|call| call["data"] == "crash") { 502 } else { 200 };
-        // Like the gem after a slow call, it runs only the first one of a list.
-        let again = calls[1..].iter().map(|_| json!({ "status": "again" }));
-        (status, Value::from_iter([answer(&calls[0])].into_iter().chain(again)).to_string().into())
+        // Like the gem, it runs only the beginning of a long list.
+        let again = calls.iter().skip(8).map(|_| json!({ "status": "again" }));
+        (status, Value::from_iter(calls.iter().take(8).map(answer).chain(again)).to_string().into())
     }
 
     fn calls(&self, command: &str) -> Vec<Value> {
@@ -294,4 +294,15 @@ async fn other_node_sends_disconnect_after_kill() {
         rails.calls("disconnect").iter().any(has_state)
     })
     .await;
+}
+
+#[tokio::test]
+async fn end_of_development_node_sends_disconnect() {
+    let rails = Rails::new();
+    let _backend = rails.start().await;
+    let mut node = AppNode::start_with(&rails.file(), &["--name=a", "--exit-with-parent"]).await;
+    let _socket = chat(&node).await;
+    node.process.close_input();
+    until("the node ends", async || node.process.exited().is_some()).await;
+    assert_eq!(rails.calls("disconnect").len(), 1);
 }

@@ -160,7 +160,8 @@ async fn returning_page_catches_up_or_learns_of_loss() {
     let path = format!("/v1/events?app=shop&signed_stream_name={}", signed("shop", STREAM));
     let header = format!("last-event-id: {}\r\n", first["position"].as_str().unwrap());
     let mut events = EventSource::open(node.web, &path, &header).await;
-    while !events.next().await.unwrap().1.contains("waxwing_gap") {}
+    let action = async { while !events.next().await.unwrap().1.contains("waxwing_gap") {} };
+    within("the event stream has the action", action).await;
 }
 
 #[tokio::test]
