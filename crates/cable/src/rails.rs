@@ -94,7 +94,7 @@ pub enum Status {
     Rejected,
     /// The class has raised an exception, and Rails has logged it.
     Failed,
-    /// Rails has not run the call, because the earlier calls of its request took too long.
+    /// Rails has not run the call, because it has had no time or no thread for it.
     Again,
     /// The answer is not one of the gem.
     #[default]

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::json;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use waxwing_base::types::{Namespace, SessionId, Time};
 use waxwing_broker::Authenticator;
 use waxwing_cable::{Answer, Status};
@@ -27,6 +27,8 @@ use crate::{Channel, Handlers, Stay, split_answers};
 const KIND: &str = "cable";
 /// A larger call has its own request, so that a list stays below the 1 MiB that proxies accept.
 const SHARED_BYTES_MAX: usize = 24 << 10;
+/// The pause before a call that Rails has had no room for.
+const AGAIN_PAUSE: Duration = Duration::from_millis(100);
 /// The last calls that wait for Rails or run there. Actions queue behind them.
 pub(super) const LAST_CALLS_MAX: usize = 64;
 /// A last call starts only within this time, so that it ends before its stay repeats it.
@@ -137,10 +139,9 @@ impl Rails {
         let call = Call { id, kind: KIND, body, needs_body: true, goes_alone, may_repeat };
         let backend = self.backends.of(namespace, handler.url());
         while last_start.is_none_or(|last| self.clock.now() <= last) {
-            let GuardedAnswer { answer, .. } =
-                backend.call(&handler, client, call.clone(), None).await?;
+            let answer = backend.call(&handler, client, call.clone(), None).await?.answer;
             match answer.status {
-                Status::Again => {}
+                Status::Again => sleep(AGAIN_PAUSE).await,
                 Status::Invalid => return Err(CallError::NoAnswer),
                 Status::Ok | Status::Rejected | Status::Failed => return Ok(answer),
             }

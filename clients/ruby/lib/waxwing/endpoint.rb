@@ -41,7 +41,10 @@ module Waxwing
       arrived = Process.clock_gettime(Process::CLOCK_MONOTONIC)
       body = read(env["rack.input"])
       cable = Cable::Batch.new(env) if defined?(Waxwing::Cable) && defined?(::ActionCable)
-      reply(*Handlers.respond(headers, body, secret: @secret) { answer(_1, arrived, cable) })
+      answered = Handlers.respond(headers, body, secret: @secret) { answer(_1, arrived, cable) }
+      reply(*answered, cable&.headers || {})
+    ensure
+      cable&.finish
     end
 
     def inspect = "#<#{self.class}>"

@@ -335,6 +335,22 @@ class CallsTest < Minitest::Test
     end
   end
 
+  def test_busy_threads_leave_room_for_actions
+    connect
+    subscribe
+    busy = Array.new(Waxwing::Cable::Batch::THREADS.max) { Waxwing::Cable::Batch.new({}) }
+    busy.each { _1.answer({ "command" => "tick" }) }
+    assert_equal "again", call("unsubscribe")["status"]
+    assert_equal 7, value("7")
+    refused = Waxwing::Cable::Batch.new({ "puma.socket" => nil })
+    refused.answer({ "command" => "tick" })
+    assert_equal [{}, { "connection" => "close" }], [busy.first.headers, refused.headers]
+    busy.pop.finish
+    assert_equal "ok", call("unsubscribe")["status"]
+  ensure
+    busy&.each(&:finish)
+  end
+
   def test_mount_of_rails_names_the_tag
     assert_equal 404, Rack::MockRequest.new(Rails.application).get("/cable").status
     assert_includes LOG.string, "action_cable_meta_tag"

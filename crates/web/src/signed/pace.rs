@@ -25,6 +25,8 @@ pub(crate) struct Paces(Mutex<HashMap<Namespace, Weak<Pace>>>);
 #[derive(Debug)]
 pub(super) struct Pace {
     pub(super) connects: Semaphore,
+    /// Also counts unsubscribes.
+    pub(super) subscribes: Semaphore,
     pub(super) ticks: Arc<Semaphore>,
     /// When Rails has answered the last call. `None` if that has failed.
     pub(super) answered: Mutex<Option<Time>>,
@@ -39,6 +41,7 @@ impl Pace {
         paces.get(namespace).and_then(Weak::upgrade).unwrap_or_else(|| {
             let pace = Arc::new(Self {
                 connects: Semaphore::new(OPEN_CALLS_MAX),
+                subscribes: Semaphore::new(OPEN_CALLS_MAX),
                 ticks: Arc::new(Semaphore::new(OPEN_CALLS_MAX)),
                 answered: Mutex::default(),
                 refreshes: tokio::sync::Mutex::new(Time::ZERO),

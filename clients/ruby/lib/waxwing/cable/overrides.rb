@@ -97,7 +97,7 @@ module Waxwing
           return super if is_check || !waxwing?
 
           text = "waxwing: a page has connected to Rails, where it would receive no broadcasts; " \
-                 "add action_cable_meta_tag to its layout, and pass no address to createConsumer"
+                 "add action_cable_meta_tag to each layout, and pass no address to createConsumer"
           logger.error(text)
           [404, { "content-type" => "text/plain" }, [text]]
         end

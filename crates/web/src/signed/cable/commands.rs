@@ -209,12 +209,16 @@ impl CableSession {
     /// Returns the command that Rails' answer causes.
     async fn call(&mut self, request: Request) -> Result<Option<Command>, LastFrames> {
         let page = self.page.clone();
-        let mut _permit = None;
-        match request {
-            Request::Connect(_) => _permit = page.pace.connects.acquire().await.ok(),
-            Request::Subscribe { .. } => self.wait_for_join_rate().await,
-            _ => {}
+        if matches!(request, Request::Subscribe { .. }) {
+            self.wait_for_join_rate().await;
         }
+        let _permit = match request {
+            Request::Connect(_) => page.pace.connects.acquire().await.ok(),
+            Request::Subscribe { .. } | Request::Unsubscribe { .. } => {
+                page.pace.subscribes.acquire().await.ok()
+            }
+            Request::Probe | Request::Message { .. } | Request::Tick { .. } => None,
+        };
         let answer = match self.call_patiently(&request).await {
             Ok(answer) => answer,
             Err(_) if matches!(request, Request::Tick { .. }) => return Ok(None),
