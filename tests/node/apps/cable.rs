@@ -72,13 +72,10 @@ fn answer(call: &Value) -> Value {
         ("connect", Some(COOKIE)) => {
             json!({ "status": "ok", "connection": "ann", "streams": ["action_cable/ann"] })
         }
-        // Like a handler that accepts every call.
-        ("connect", Some(_)) => json!({ "status": "ok" }),
-        ("connect", None) => json!({ "status": "rejected" }),
         ("subscribe", _) if *identifier == CHAT => {
             json!({ "status": "ok", "state": "0", "streams": ["chat"], "leave": true })
         }
-        ("subscribe", _) => json!({ "status": "rejected" }),
+        ("connect", None) | ("subscribe", _) => json!({ "status": "rejected" }),
         ("message", _) => {
             let mut answer = json!({
                 "status": "ok", "state": (actions + 1).to_string(),
@@ -91,6 +88,7 @@ fn answer(call: &Value) -> Value {
             }
             answer
         }
+        // For a connect with another cookie, this is a handler that accepts every call.
         _ => json!({ "status": "ok" }),
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of Turbo's signed streams, over Action Cable's protocol and as Server-Sent Events.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cluster_tests::http::get;
 use cluster_tests::sse::EventSource;
@@ -8,6 +8,7 @@ use cluster_tests::wait::{until, within};
 use cluster_tests::websocket::WebSocket;
 use serde_json::{Value, json};
 use waxwing_rights::signatures::{SignatureScheme, sign};
+use waxwing_runtime::supervise::Clock;
 
 use super::pusher::{Page, publish_event};
 use super::{AppNode, key, secret};
@@ -168,14 +169,16 @@ async fn returning_page_catches_up_or_learns_of_loss() {
 async fn returning_pages_refresh_at_limited_pace() {
     let file = b"[[app]]\nname = 'shop'\nturbo = { refresh = true, refresh_rate = 4 }";
     let (node, mut sockets) = (AppNode::start(file).await, Vec::new());
-    let began = Instant::now();
+    let clock = Clock::new();
+    let began = clock.now();
     for _ in 0..5 {
         sockets.push(follow(&node, &json!("lost")).await.0);
     }
     for socket in &mut sockets {
         assert!(next(socket).await["message"].to_string().contains("refresh"));
     }
-    assert!(began.elapsed() >= Duration::from_millis(990), "{:?}", began.elapsed());
+    let took = clock.now().since(began);
+    assert!(took >= Duration::from_millis(990), "{took:?}");
 }
 
 #[tokio::test]

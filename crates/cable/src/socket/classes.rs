@@ -50,7 +50,9 @@ impl CableSocket {
         let is_unknown = is_subscribe && answer.status == Status::Failed && answer.state.is_none();
         let change = if is_rejected || is_unknown || matches!(request, Request::Unsubscribe { .. })
         {
-            frames.extend(is_rejected.then(|| rejection(&identifier)).unwrap_or_default());
+            if is_rejected {
+                frames.extend(rejection(&identifier));
+            }
             self.forget(identifier)
         } else {
             if let Some(class) = self.find_mut(&identifier).and_then(|it| it.class.as_mut()) {

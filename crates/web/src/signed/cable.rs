@@ -43,11 +43,14 @@ const READ_TIME: Duration = Duration::from_millis(1);
 /// How long a page may continue to send commands when it has to leave a draining node.
 const ACCEPT_TIME: Duration = Duration::from_millis(500);
 
+/// The session that a command returns, and whether the connection continues.
+type Finished = (Box<CableSession>, Result<(), LastFrames>);
+
 pub(super) struct CableClient {
     page: Arc<Page>,
     /// `None` while `running` has it.
     session: Option<Box<CableSession>>,
-    running: Option<BoxFuture<'static, (Box<CableSession>, Result<(), LastFrames>)>>,
+    running: Option<BoxFuture<'static, Finished>>,
     /// Completes when a timer may run, or the page may leave.
     alarm: Option<BoxFuture<'static, Option<OwnedSemaphorePermit>>>,
     /// Completes when the page may receive the action for a loss.
