@@ -92,6 +92,12 @@ def command_line() -> argparse.ArgumentParser:
         ("--modes", compare.MODES, ",".join(compare.MODES)),
     ):
         command.add_argument(option, type=some_of(parts), default=default, help=shown)
+    command.add_argument(
+        "--phoenix",
+        type=compare.Running.parse,
+        metavar="127.0.0.1:PORT,PID",
+        help="the address and the process id of the system `phoenix`",
+    )
     add("clients", clients.measure, clients.LANGUAGES, seconds=1.0, rounds=5).add_argument(
         "--modes", type=some_of(clients.MODES), default=",".join(clients.MODES), help=shown
     )

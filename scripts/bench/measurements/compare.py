@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import argparse
 import json
+import re
 import shutil
 from collections import defaultdict
 from collections.abc import Sequence
@@ -23,6 +25,7 @@ DIALECTS = {"waxwing": "resp", "redis": "resp", "valkey": "resp", "nats": "nats"
 WIRES = {
     "waxwing-web": "phoenix",
     "bun": "phoenix",
+    "phoenix": "phoenix",
     "waxwing-pusher": "pusher",
     "soketi": "pusher",
     "waxwing-cable": "cable",
@@ -33,6 +36,27 @@ PROGRAMS = {"redis": "redis-server", "valkey": "valkey-server", "nats": "nats-se
 PROGRAMS |= {"soketi": "soketi", "action-cable": "puma"}
 #: The value of a figure in each round that has succeeded.
 Rounds = dict[int, float]
+MEMORY = "rss_bytes_per_connection"
+
+
+class Running(NamedTuple):
+    """A server on this machine that the user has started."""
+
+    port: int
+    pid: int
+
+    @classmethod
+    def parse(cls, text: str) -> Running:
+        """Reads the option --phoenix.
+
+        >>> Running.parse("127.0.0.1:4000,1")
+        Running(port=4000, pid=1)
+        """
+        if not (found := re.fullmatch(r"127\.0\.0\.1:(\d+),([1-9]\d*)", text)):
+            raise argparse.ArgumentTypeError("give 127.0.0.1:PORT,PID")
+        if not Path("/proc", found[2]).exists():
+            raise argparse.ArgumentTypeError(f"process {found[2]} does not run; start the server")
+        return cls(int(found[1]), int(found[2]))
 
 
 class Mode(NamedTuple):
@@ -47,7 +71,7 @@ class Mode(NamedTuple):
     wires: Sequence[str] = ("phoenix",)
 
     def suits(self, system: str) -> bool:
-        if system == "bun" and (self.nodes > 1 or self.rule or "backend" in self.load):
+        if system in ("bun", "phoenix") and (self.nodes > 1 or self.rule or "backend" in self.load):
             return False
         return (
             system in DIALECTS
@@ -85,8 +109,13 @@ MODES = {
 }
 
 
-def start(program: Path, system: str, mode: Mode) -> AbstractContextManager[servers.Servers]:
+def start(
+    program: Path, system: str, mode: Mode, phoenix: Running | None
+) -> AbstractContextManager[servers.Servers]:
     match system:
+        case "phoenix":
+            assert phoenix
+            return servers.borrowed(*phoenix)
         case "waxwing":
             return servers.waxwing(program, mode.nodes)
         case "waxwing-web":
@@ -106,16 +135,16 @@ def start(program: Path, system: str, mode: Mode) -> AbstractContextManager[serv
 
 
 def turn(
-    program: Path, system: str, mode: Mode, connections: int, seconds: int
+    program: Path, system: str, mode: Mode, phoenix: Running | None, connections: int, seconds: int
 ) -> dict[str, float]:
-    """The figures of one system, which has new servers and the machine for itself."""
+    """The figures of one system, which has the machine for itself."""
     load = mode.load.format(connections=connections, with_sender=connections + 1).split()
     load += [f"--seconds={seconds * mode.times}"]
     if system in DIALECTS:
         load += [f"--dialect={DIALECTS[system]}"]
     else:
         load += [f"--wire={WIRES[system]}"]
-    with start(program, system, mode) as (ports, pids, key):
+    with start(program, system, mode, phoenix) as (ports, pids, key):
         load += [f"--servers=127.0.0.1:{port}" for port in ports]
         load += [f"--pids={pid}" for pid in pids]
         timeout = seconds * mode.times + PATIENCE_S
@@ -127,7 +156,9 @@ def installed(program: Path, report: Report, systems: Sequence[str]) -> list[str
     found = []
     for system in systems:
         server = Path(PROGRAMS.get(system, program))
-        if shutil.which(server):
+        if system == "phoenix":
+            found.append(system)
+        elif shutil.which(server):
             progress(f"{system}: {run(server, '--version').strip()}")
             found.append(system)
         else:
@@ -155,6 +186,7 @@ def measure(
     report: Report,
     systems: Sequence[str],
     modes: Sequence[str],
+    phoenix: Running | None,
     rounds: int,
     **sizes: int,
 ) -> None:
@@ -170,11 +202,21 @@ def measure(
     Soketi needs Node.js 18 and @soketi/soketi from npm. Action Cable needs Debian's packages puma
     and ruby-actioncable.
 
+    `phoenix` is a running server that speaks Phoenix Channels at /socket, and --phoenix names it.
+    It runs the modes of `bun`. Its channels `room:*` must send the event `m` to the other members,
+    and reply with `ok`. All other systems restart for each turn. This one reuses the memory of
+    earlier turns, so `joins` runs first, and only its first round reports that server's memory.
+    Restart the server before each comparison.
+
     The table has medians, and the ratios of the first system to the others. `others_cores` is the
     load of all other programs, and should be near 0.
     """
     if min(rounds, *sizes.values()) <= 0:
         raise Failed("give --rounds, --seconds and --connections more than 0")
+    if ("phoenix" in systems) != bool(phoenix):
+        raise Failed("give both `phoenix` in --systems and --phoenix, or neither")
+    if phoenix:
+        modes = sorted(modes, key=lambda mode: mode != "joins")
     systems = installed(program, report, systems)
     if not any(MODES[mode].suits(system) for mode in modes for system in systems):
         raise Failed("none of these systems can run these modes; see --help")
@@ -186,7 +228,9 @@ def measure(
             for system in filter(MODES[mode].suits, systems[first:] + systems[:first]):
                 what = f"round {number + 1}, {mode}, {system}"
                 with report.attempt(what):
-                    figures = turn(program, system, MODES[mode], **sizes)
+                    figures = turn(program, system, MODES[mode], phoenix, **sizes)
+                    if system == "phoenix" and number > 0:
+                        figures.pop(MEMORY, None)
                     progress(f"{what}: {', '.join(shown(figures[it], it) for it in figures)}")
                     for figure, value in figures.items():
                         rows[mode, figure][system][number] = value

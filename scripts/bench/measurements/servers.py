@@ -7,6 +7,7 @@ import secrets
 import socket
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -28,9 +29,11 @@ from nodes import (
 
 from measurements.pages import start_for_pages, web
 from measurements.storms import derived_keys
-from measurements.tools import NO_RATE, ROOT, pids_of
+from measurements.tools import NO_RATE, ROOT, Meter, pids_of
 
 START_S = 20
+#: The share of a core below which a server is idle.
+IDLE_CORES = 0.05
 REDIS_SLOTS = 16_384
 ROOMS = f"""
 [[namespace]]
@@ -132,6 +135,21 @@ def running(commands: dict[int, list[str]]) -> Iterator[Servers]:
             wait_until(f"{command[0]} listens", START_S, partial(is_listening, process, port, log))
             pids.append(process.pid)
         yield Servers(list(commands), pids)
+
+
+@contextmanager
+def borrowed(port: int, pid: int) -> Iterator[Servers]:
+    """A server that runs already. Closing its connections must not slow the next system."""
+
+    def is_idle() -> bool:
+        meter = Meter([pid])
+        time.sleep(0.5)
+        return meter.processors() < IDLE_CORES
+
+    try:
+        yield Servers([port], [pid])
+    finally:
+        wait_until(f"process {pid} is idle", START_S, is_idle)
 
 
 def free_ports(count: int) -> range:
