@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use waxwing_base::types::Incarnation;
 use waxwing_broker::SessionCounts;
 use waxwing_link::{Direction, LinkState};
 use waxwing_membership::{Load, Member, MemberState};
@@ -130,13 +131,20 @@ fn cluster(inputs: &StatusInputs) -> ClusterStatus {
     }
 }
 
+/// An incarnation is the Unix time of its start in milliseconds. Zero if that clock was not set yet.
+fn age(incarnation: Incarnation, unix_s: i64) -> Duration {
+    const YEAR_2026_S: u64 = 1_767_225_600;
+    let started_s = Some(incarnation.0.div_ceil(1_000)).filter(|it| *it >= YEAR_2026_S);
+    Duration::from_secs(started_s.map_or(0, |it| unix_s.unsigned_abs().saturating_sub(it)))
+}
+
 fn member(inputs: &StatusInputs, member: &Member) -> MemberStatus {
     // This node knows its own state at once. The states of the others arrive by gossip.
     let state = if member.me { node(inputs).state } else { member.state.to_string() };
     let up = match member.state {
         MemberState::Down => Duration::ZERO,
         _ if member.me => inputs.now.since(inputs.started),
-        _ => inputs.now.since(member.since),
+        _ => inputs.now.since(member.since).max(age(member.incarnation, inputs.unix_s)),
     };
     // The clients of a member that is down may have moved, and then count for another one.
     let load = if member.state == MemberState::Down { Load::default() } else { member.load };

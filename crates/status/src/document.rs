@@ -82,8 +82,7 @@ pub struct MemberStatus {
     /// Its `node.zone`, which can be empty.
     pub zone: String,
     pub addresses: AddressesStatus,
-    /// Seconds since this node first saw this incarnation of the member. 0 while the member is
-    /// down.
+    /// Seconds since this incarnation of the member began. 0 while the member is down.
     pub up_s: f64,
     pub link: LinkStatus,
     pub sessions: u64,

@@ -386,3 +386,15 @@ fn json_document_keeps_its_fields() {
 fn network(inputs: &mut StatusInputs) -> &mut waxwing_membership::MemberNetwork {
     &mut Arc::make_mut(&mut inputs.members).by_name.get_mut(&name("b")).unwrap().network
 }
+
+#[test]
+fn member_can_be_older_than_the_answering_node() {
+    let mut inputs = healthy();
+    let mut members = Members::clone(&inputs.members);
+    members.by_name.get_mut(&name("b")).unwrap().incarnation = Incarnation(1_799_996_400_000);
+    inputs.members = Arc::new(members);
+    assert_eq!(
+        Vec::from_iter(report(&inputs).members.iter().map(|it| it.up_s)),
+        [100.0, 3_600.0, 60.0]
+    );
+}
