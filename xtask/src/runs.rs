@@ -67,7 +67,7 @@ Usage: cargo xtask bench NAME [OPTION ...]
   links       frames, writes and bytes of a visit in a busy, simulated cluster of [NODES ...]
   churn       pages that move between 48 nodes, some of which are killed
   stored      publishes that wait for the disk, beside JetStream and Redis Streams
-  compare     Waxwing, Redis, Valkey, NATS and Bun take turns under the same load
+  compare     Waxwing, Redis, Valkey, NATS, Bun and Phoenix take turns under the same load
   clients     the application's CPU time for a message, beside the clients of Redis and NATS
   groups      deliveries to a group and the time of a request, beside NATS
   compression bytes and CPU time of a delivery to 1,000 pages, with and without it
