@@ -100,6 +100,10 @@ async fn rebalance_after_restarts_loses_nothing() {
         config.web.development = true;
         cluster.join(config).await;
         cluster.converged(&["a", "b", "c"]).await;
+        // A restart changes the ports, so a client that missed all three would find no node.
+        let attached = |name| cluster.node(name).broker().attached();
+        let all = async || ["a", "b", "c"].map(attached).iter().sum::<u64>() == 300;
+        until("all clients have a node", all).await;
     }
     publisher.watch("people").await.unwrap();
     let plan = cli_json(&cluster, "a", &["rebalance", "--dry-run"]).await;
