@@ -70,6 +70,9 @@ fn every_script_is_run_by_a_command() {
     let name = |script: &Path| script.file_name().unwrap().to_str().unwrap().to_owned();
     // Python finds these files of packages by their names.
     unused.retain(|it| !["__init__.py", "__main__.py", "hatch_build.py"].contains(&&*name(it)));
+    // Rails loads the files of an application by itself.
+    let is_in_rails = |file: &Path| file.ancestors().any(|it| it.join("config.ru").exists());
+    unused.retain(|it| !is_in_rails(it) || name(it).ends_with(".mjs"));
     let mut used = Vec::from_iter(files(&root().join("xtask/src"), &["rs"]));
     used.retain(|file| !file.to_string_lossy().contains("xtask/src/tests"));
     used.extend(files(&root().join("cluster-tests/examples"), &["rs"]));
