@@ -42,6 +42,9 @@ The change is the difference from the upstream main. If there is none, it is the
 24 hours. A slow step that has passed runs again only after a change of its own script, or with
 --full. --continue also repeats the gate if any file has changed. It repeats no finished sweep.
 
+Without an option, slow steps follow the gate, and none starts after 50 minutes. The summary lists
+the remaining ones, and the next run continues with them.
+
 Named steps run in this folder, and check WAXWING_BIN if it is set. The other runs of a clone copy
 its files to ~/.cache/waxwing-ci/checkout, which keeps its builds. So you can edit during a run. You
 can delete ~/.cache/waxwing-ci.
@@ -177,7 +180,7 @@ fn read_log(step: &CiStep) -> String {
 
 /// Runs the steps in the checkout, or else in this folder. `again` is the command for after a fix.
 pub(crate) fn run_plan(plan: &Plan, checkout: Option<&Checkout>, again: &str) -> Result<()> {
-    let Plan { steps, left_out } = plan;
+    let Plan { steps, left_out, last_start } = plan;
     // This path names the running program, also after another build of xtask.
     let xtask = PathBuf::from(format!("/proc/{}/exe", process::id()));
     fs::create_dir_all(target("ci/logs"))?;
@@ -188,7 +191,7 @@ pub(crate) fn run_plan(plan: &Plan, checkout: Option<&Checkout>, again: &str) ->
         _ = ci(&["--only", "apt"]);
     }
     let lanes = thread::available_parallelism().map_or(1, usize::from);
-    let outcomes = schedule(steps, lanes, |step| {
+    let outcomes = schedule(steps, lanes, *last_start, |step| {
         let verdict = run_step(&xtask, step, checkout);
         if let Some(Err(error)) = checkout.map(|it| it.record(step, verdict)) {
             eprintln!("xtask: can't record the result of {}: {error}", step.name);

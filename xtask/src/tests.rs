@@ -10,6 +10,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 use std::{env, fs, process};
 
+use crate::ci::When;
 use crate::ci::report::{Verdict, failure};
 use crate::ci::run_in_group;
 use crate::ci::schedule::{ALL_LANES, NodeClient, schedule};
@@ -132,7 +133,7 @@ fn failed_step_skips_only_steps_that_need_it() {
     let steps =
         [step("fails"), step("b").needs(&["fails"]), step("c").needs(&["b"]), step("passes")];
     let started = Mutex::new(Vec::new());
-    let outcomes = schedule(&steps, 2, |step| {
+    let outcomes = schedule(&steps, 2, None, |step| {
         started.lock().unwrap().push(step.name);
         if step.name == "fails" { Verdict::Failed } else { Verdict::Passed }
     });
@@ -154,7 +155,7 @@ fn free_lane_goes_to_next_possible_step() {
     ];
     let (sender, second_has_run) = mpsc::channel();
     let second_has_run = Mutex::new(second_has_run);
-    let outcomes = schedule(&steps, 2, |step| {
+    let outcomes = schedule(&steps, 2, None, |step| {
         let has_passed = match step.name {
             "builds" => {
                 second_has_run.lock().unwrap().recv_timeout(Duration::from_secs(30)).is_ok()
@@ -167,6 +168,19 @@ fn free_lane_goes_to_next_possible_step() {
     assert!(outcomes.iter().all(|it| it.verdict == Verdict::Passed));
     for (earlier, later) in [(0, 1), (2, 3), (1, 4), (3, 4), (4, 5)] {
         assert!(outcomes[earlier].end <= outcomes[later].start, "{}", steps[later].name);
+    }
+}
+
+#[test]
+fn slow_steps_follow_the_gate_while_time_remains() {
+    let step = |name| step(name, "", || Ok(()));
+    let steps = [step("slow").when(When::Changed("")), step("a"), step("b").needs(&["a"])];
+    for (last_start, wanted) in [(Duration::MAX, Verdict::Passed), (Duration::ZERO, Verdict::Late)]
+    {
+        let outcomes = schedule(&steps, 2, Some(last_start), |_| Verdict::Passed);
+        let verdicts: Vec<_> = outcomes.iter().map(|outcome| outcome.verdict).collect();
+        assert_eq!(verdicts, [wanted, Verdict::Passed, Verdict::Passed]);
+        assert!(outcomes[2].end <= outcomes[0].start);
     }
 }
 

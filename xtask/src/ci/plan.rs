@@ -3,6 +3,7 @@
 //! Invariant: a plan has all steps that its steps need, and a reason for each step that it omits.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::steps::STEPS;
 use super::{CiStep, When};
@@ -10,6 +11,10 @@ use super::{CiStep, When};
 const PASSED: &str = "they have passed before";
 const SWEPT: &str = "they have run before; each seed that failed then needs a scenario";
 const ONLY_FULL: &str = "`.ci/run --full` runs them";
+
+/// The gate starts no slow step after this time. On two slow processors, the longest one then still
+/// ends within the gate's 90 minutes.
+const LAST_START: Duration = Duration::from_mins(50);
 
 /// The steps that a release runs on the program in its packages.
 const PACKAGED: &str =
@@ -22,6 +27,8 @@ pub(crate) struct Plan {
     pub(crate) steps: Vec<CiStep>,
     /// The names of all other steps, by the reason why they don't run.
     pub(super) left_out: BTreeMap<&'static str, Vec<&'static str>>,
+    /// The time after which no slow step starts.
+    pub(crate) last_start: Option<Duration>,
 }
 
 impl Plan {
@@ -40,11 +47,12 @@ impl Plan {
 
     /// The gate for a change of these files.
     pub(crate) fn gate(files: &[String], has_passed: impl Fn(&CiStep) -> bool) -> Self {
-        Self::of(STEPS, |step| match step.when {
+        let plan = Self::of(STEPS, |step| match step.when {
             When::Gate => None,
             _ if files.iter().any(|it| step.owns(it)) => has_passed(step).then_some(PASSED),
             _ => Some(ONLY_FULL),
-        })
+        });
+        Self { last_start: Some(LAST_START), ..plan }
     }
 
     pub(crate) fn full(has_passed: impl Fn(&CiStep) -> bool) -> Self {

@@ -19,6 +19,8 @@ pub(crate) enum Verdict {
     Failed,
     /// A step that it needs has failed.
     Blocked,
+    /// The gate had no time left for this slow step.
+    Late,
 }
 
 impl Verdict {
@@ -42,6 +44,7 @@ impl Verdict {
             Self::NotRun => "not run",
             Self::Failed => "FAILED",
             Self::Blocked => "not run (a step that it needs has failed)",
+            Self::Late => "not run (no time was left; run `.ci/run` again)",
         }
     }
 }

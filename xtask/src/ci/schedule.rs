@@ -7,8 +7,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::CiStep;
 use super::report::{Outcome, Verdict};
+use super::{CiStep, When};
 
 /// Checks with nodes have time limits, so each of them takes a lane, or all of them.
 pub(crate) const ALL_LANES: usize = usize::MAX;
@@ -22,10 +22,13 @@ pub(crate) enum NodeClient {
 }
 
 /// Runs each step as soon as its needs and the running steps allow. Earlier steps come first.
+///
+/// With `last_start`, slow steps wait for the end of the gate, and none starts after that time.
 #[expect(clippy::disallowed_methods, reason = "the clock of a node is not needed here")]
 pub(crate) fn schedule(
     steps: &[CiStep],
     lanes: usize,
+    last_start: Option<Duration>,
     run: impl Fn(&CiStep) -> Verdict + Sync,
 ) -> Vec<Outcome> {
     let begin = Instant::now();
@@ -35,7 +38,13 @@ pub(crate) fn schedule(
     thread::scope(|scope| {
         for _ in steps {
             let mut are_lanes_reserved = false;
+            let is_gate_open =
+                steps.iter().zip(&outcomes).any(|it| it.0.when == When::Gate && it.1.is_none());
             for (index, step) in steps.iter().enumerate() {
+                let last_start = last_start.filter(|_| step.when != When::Gate);
+                if last_start.is_some() && is_gate_open {
+                    continue;
+                }
                 let needs =
                     steps.iter().zip(&outcomes).filter(|it| step.needs.contains(&it.0.name));
                 let needs: Option<Vec<_>> = needs.map(|it| it.1.map(|it| it.verdict)).collect();
@@ -51,8 +60,13 @@ pub(crate) fn schedule(
                 let start = *starts[index].insert(begin.elapsed());
                 let (sender, run) = (sender.clone(), &run);
                 scope.spawn(move || {
-                    let is_blocked = needs.iter().any(|it| it.blocks_later_steps());
-                    let verdict = if is_blocked { Verdict::Blocked } else { run(step) };
+                    let verdict = if needs.iter().any(|it| it.blocks_later_steps()) {
+                        Verdict::Blocked
+                    } else if last_start.is_some_and(|it| start >= it) {
+                        Verdict::Late
+                    } else {
+                        run(step)
+                    };
                     sender.send((index, Outcome { verdict, start, end: begin.elapsed() }))
                 });
             }

@@ -57,7 +57,7 @@ impl CiStep {
         self
     }
 
-    const fn when(mut self, when: When) -> Self {
+    pub(crate) const fn when(mut self, when: When) -> Self {
         self.when = when;
         self
     }
