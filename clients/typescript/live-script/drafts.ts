@@ -12,6 +12,8 @@ export interface Draft {
   /** The field's value in the last HTML that was no preview. */
   base: Value;
   isSent?: boolean;
+  /** Whether `base` has changed since the first edit, as after another user's save. */
+  hasNewBase?: boolean;
   /** Whether this is no edit, but a hidden value that belongs to the edits of its form. */
   isPinned?: boolean;
 }
@@ -150,7 +152,8 @@ function onEdit(field: unknown): void {
     if (widget.contains(field as Element)) widgetEdits.set(widget, ++widgetClock);
   }
   if (!isLiveField(field)) return;
-  drafts.set(field, { field, base: drafts.get(field)?.base ?? renderedOf(field) });
+  const { base = renderedOf(field), hasNewBase } = drafts.get(field) ?? {};
+  drafts.set(field, { field, base, hasNewBase });
 }
 
 /** The user's own event can change the signature of a form without an id. Returns the new ones. */
@@ -214,7 +217,10 @@ function save(container: Element): () => void {
 
 function restore(draft: Draft, field: Field, value: Value): void {
   drafts.set(field, draft);
-  if (draft.isPinned || !isPreview.get(rootOf(field)!)) draft.base = renderedOf(field);
+  if (draft.isPinned || !isPreview.get(rootOf(field)!)) {
+    draft.hasNewBase ||= !isSame(draft.base, renderedOf(field));
+    draft.base = renderedOf(field);
+  }
   write(field, value);
   if (field === draft.field) return;
   draft.field = field;

@@ -13,7 +13,7 @@ import { report } from './report.js';
 /** The node refuses more names. */
 const USED_MAX = 2000;
 const VERSION = /version\]?$/i;
-/** These may be versions too. They follow a new state, unless the form is kept. */
+/** These may be versions too. They follow a new state, unless an edit could undo another user's. */
 const REVISION = /(revision|etag|updated_?at)\]?$/i;
 const CHANGED = {
   reason: 'form_changed',
@@ -179,11 +179,17 @@ function settlePins(
   const pins = all.filter((it) => it.isPinned);
   const isOpen = ([it, value]: [Draft, Value]) =>
     !it.isPinned && it.field.form === form && !isTaken(it, value);
-  const hasEdits = [...sent].some(isOpen) || widgetsEditedAfter(0, form).length > 0;
+  const open = [...sent].filter(isOpen).map(([it]) => it);
+  const hasWidgetEdits = widgetsEditedAfter(0, form).length > 0;
+  const hasEdits = open.length > 0 || hasWidgetEdits;
+  // A widget or a chosen radio button does not show whether another user has changed the value.
+  const mayConflict = hasWidgetEdits ||
+    [...all, ...open].some((it) => !it.isPinned && (it.hasNewBase || it.field.type === 'radio'));
   const isOtherRecord = hasNewState &&
     pins.some((it) => RECORD_ID.test(it.field.name) && !isSame(it.base, bases.get(it) ?? it.base));
   for (const pin of pins) {
-    const isFromState = hasNewState && !VERSION.test(pin.field.name);
+    const { name } = pin.field;
+    const isFromState = hasNewState && !VERSION.test(name) && !(mayConflict && REVISION.test(name));
     if (isOtherRecord) settle(pin, []);
     else if (!hasEdits || isFromState) settle(pin, bases.get(pin));
   }

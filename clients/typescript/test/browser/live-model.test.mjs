@@ -240,7 +240,9 @@ const card = live('card', {
       <input type="hidden" name="id" value="${state.id}">
       <input type="hidden" name="step" value="${state.step}">
       <input type="hidden" name="version" value="${stored.version}">
+      <input type="hidden" name="updated_at" value="${stored.version}">
       <input name="title" value="${stored.title ?? state.id}"><button id="save"></button>
+      ${[...'abc'].map((it) => html`<input type="radio" name="side" value="${it}" ${it === stored.side && 'checked'}>`)}
       <div id="widget" phx-update="ignore"><p contenteditable>empty</p></div>
       ${stored.rows.map((id, at) => html`<input type="hidden" name="a[0][b][${at}][id]" value="${id}">
         <input class="row-${id}" name="a[0][b][${at}][x]">`)}</form>`,
@@ -486,6 +488,36 @@ describe('drafts in live pages', { skip }, () => {
     stored.version = 5;
     await press(tab, '#step');
     assert.deepEqual(await valuesOf(tab, 'title', 'version', 'step'), ['more', '3', '2']);
+  });
+
+  for (const [way, change, edited, expected] of [
+    ['text of another user', { title: 'Bob' }, '[name=title]', '3'],
+    ['widget', {}, '#widget p', '3'],
+    ['unchanged text', {}, '[name=title]', '5'],
+  ]) {
+    test(`revision follows only without a conflict: ${way}`, async (context) => {
+      stored = { version: 3, rows: [] };
+      const tab = await open(context, 'card');
+      await tab.fill(edited, 'typed');
+      await settle(tab);
+      Object.assign(stored, { version: 4, ...change });
+      await stepsOf(tab).render();
+      await tab.fill(edited, 'more');
+      await settle(tab);
+      stored.version = 5;
+      await press(tab, '#step');
+      const text = await tab.$eval(edited, (it) => it.value ?? it.textContent);
+      assert.deepEqual([text, ...(await valuesOf(tab, 'version', 'updated_at'))], ['more', '3', expected]);
+    });
+  }
+
+  test('chosen radio button keeps its revision', async (context) => {
+    stored = { version: 3, rows: [], side: 'a' };
+    const tab = await open(context, 'card');
+    await press(tab, '[name=side][value=b]');
+    Object.assign(stored, { version: 4, side: 'c' });
+    await press(tab, '#step');
+    assert.deepEqual([await tab.inputValue('[name=side]:checked'), ...(await valuesOf(tab, 'updated_at'))], ['b', '3']);
   });
 
   test('autosave receives its new version', async (context) => {
