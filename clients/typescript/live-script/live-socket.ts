@@ -2,6 +2,7 @@
 import type { Channel } from 'phoenix';
 import { LiveSocket, type LiveSocketOptions } from 'phoenix_live_view';
 import { claimsOf } from '../src/browser/claims.js';
+import { parseJson } from '../src/json.js';
 import { openLink } from './address.js';
 import { isSameSelect } from './fields.js';
 import { holds } from './held.js';
@@ -17,6 +18,8 @@ export class PageLiveSocket extends LiveSocket {
   /** scripts/bundle.mjs makes each patch call these. */
   readonly holds = holds;
   readonly isSameSelect = isSameSelect;
+  /** scripts/bundle.mjs makes LiveView read commands with this. */
+  readonly parseJson = parseJson;
   /** The secret that identifies the page after a reload. */
   tab = '';
   /** The first one is `socket`. */

@@ -3,6 +3,7 @@ import { Socket, type Channel, type SocketConnectOption } from 'phoenix';
 import { pauseBefore } from '../src/browser/failover.js';
 import { LineWatch, NO_HEARTBEAT, WATCHES_LINE } from '../src/browser/line.js';
 import type { Socket as WatchedSocket } from '../src/browser/phoenix.js';
+import { keepDigits } from '../src/browser/serializer.js';
 import { Part, type PartChannel } from './part.js';
 import { renewalOf } from './renewal.js';
 import { report } from './report.js';
@@ -52,6 +53,7 @@ export class PageSocket extends Socket {
       sessionStorage: { getItem: () => null, setItem() {} },
     } as Partial<SocketConnectOption>);
     this.firstTransport = this.transport;
+    keepDigits(this as unknown as WatchedSocket);
     new LineWatch(this as unknown as WatchedSocket);
     this.onMessage(() => {
       this.attempts = 0;

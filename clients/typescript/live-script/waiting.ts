@@ -4,6 +4,7 @@
 //
 // - An action has the values that the page had when the user acted.
 // - Actions leave in their order. Each ends once: with an answer, or with an error.
+import { stringify } from '../src/browser/serializer.js';
 import { hiddenIn, isId } from './fields.js';
 import { storeError } from './notices.js';
 import { automatic, isJoined, onPhx, rootOf, SHOWN_QUERY, type Payload } from './page.js';
@@ -94,7 +95,7 @@ export class Action {
   /** Whether this is a later change of the same field. It then has all values. */
   replaces({ payload, source }: Action): boolean {
     const { event, meta } = this.payload;
-    const isSame = event === payload.event && JSON.stringify(meta) === JSON.stringify(payload.meta);
+    const isSame = event === payload.event && stringify(meta) === stringify(payload.meta);
     return this.isChange && isSame && this.source === source;
   }
 

@@ -34,6 +34,9 @@ const CHANGES = [
   [/\binput\.readOnly = true;/g, 1, ''],
   // The browser submits a form that has only `phx-change`. After a download, it would stay disabled.
   [/(?<=let externalFormSubmitted = )false/g, 1, 'true'],
+  // Commands and replies can have 64-bit ids, which JSON.parse rounds and JSON.stringify refuses.
+  [/JSON\.parse(?=\(phxEvent\))/g, 1, 'view.liveSocket.parseJson'],
+  [/\bclone(?=\(rawDiff\))/g, 1, 'deepClone'],
 ];
 
 /** Applies these changes, and exports the class that patches elements. */

@@ -12,6 +12,7 @@ import { Outage } from './outage.js';
 import { Socket } from './phoenix.js';
 import { platform } from './platform.js';
 import { Room, type AnyEvents } from './room.js';
+import { keepDigits } from './serializer.js';
 import type { TokenSource } from './source.js';
 import { memoryStorage, pageStorage, randomText, storedTab, type AppStorage } from './storage.js';
 import { onWake, within } from './time.js';
@@ -100,6 +101,7 @@ export class Client {
       transport: options.transport,
       longPollFallbackMs: options.longPollFallbackMs,
     });
+    keepDigits(this.socket);
     this.failover = new Failover(addresses, this.socket, options.longPollFallbackMs);
     this.line = new LineWatch(this.socket);
     this.frames = new Frames(this.socket);

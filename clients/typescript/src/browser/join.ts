@@ -1,3 +1,4 @@
+import { stringify } from './serializer.js';
 import type { Tokens } from './tokens.js';
 
 /** The options of `Client.join`. */
@@ -58,7 +59,7 @@ export class JoinRequest<Sent extends Wishes = Wishes> {
 /** A character has three bytes at most, and the rest of the join needs room, too. */
 function fits(presence: object | undefined, bytes: number): boolean {
   try {
-    return 4 * JSON.stringify(presence).length <= bytes;
+    return 4 * stringify(presence).length <= bytes;
   } catch {
     return false;
   }

@@ -1,3 +1,4 @@
+import { parseJson } from '../json.js';
 import { platform } from './platform.js';
 
 /** What a node sends as the `ref` of a message, if the client requests it. */
@@ -52,11 +53,11 @@ export class Message<Payload = unknown> {
 
   /** The payload as JSON, which can also be a list, a text or a number. */
   json(): unknown {
-    return this.payload instanceof ArrayBuffer ? JSON.parse(this.text) : this.payload;
+    return this.payload instanceof ArrayBuffer ? parseJson(this.text) : this.payload;
   }
 }
 
-/** The JSON of a parsed value. Another page can nest a value more deeply than `JSON.stringify` allows. */
+/** The JSON of a parsed value. `JSON.stringify` refuses a `bigint`, and a value that a page has nested deeply. */
 function toText(payload: unknown): string {
   try {
     return JSON.stringify(payload);
@@ -67,6 +68,7 @@ function toText(payload: unknown): string {
     for (let next = rest.pop(); next !== undefined; next = rest.pop()) {
       const value = next[0];
       if (typeof next === 'string') text += next;
+      else if (typeof value === 'bigint') text += `${value}`;
       else if (typeof value !== 'object' || value === null) text += JSON.stringify(value);
       else {
         const isList = Array.isArray(value);

@@ -6,10 +6,12 @@
 // Invariant: events leave in the order of the page. An event that may have arrived never fails with
 // another code than `outcome_unknown`.
 import { bytesOf } from '../input.js';
+import { parseJson } from '../json.js';
 import { claimsOf, type Claims } from './claims.js';
 import { refused, WaxwingError, type HandlerResponse, type Refusal } from './errors.js';
 import type { Channel, Socket } from './phoenix.js';
 import { platform } from './platform.js';
+import { stringify } from './serializer.js';
 import { ticks } from './time.js';
 
 /** The repeatable events, as the reply to a join names them. */
@@ -187,7 +189,7 @@ function ageOf({ queued }: Send): number {
 /** The application can change its object while the event waits. `Frames` refuses one that is no JSON. */
 function copyOf(payload: object): unknown {
   try {
-    return JSON.parse(JSON.stringify(payload));
+    return parseJson(stringify(payload));
   } catch {
     return payload;
   }

@@ -46,6 +46,7 @@ export interface Outgoing {
 export interface Socket {
   /** `send` gets the encoded event, at once or later. */
   encode(message: Outgoing, send: (encoded: string | ArrayBuffer) => void): void;
+  decode(frame: string | ArrayBuffer, receive: (message: Outgoing) => void): void;
   /** Handles a frame of the node. */
   onConnMessage(message: { data: string }): void;
   /** The class of connections, and the current one. */

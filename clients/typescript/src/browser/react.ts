@@ -18,6 +18,7 @@ import type { Gap, Message } from './message.js';
 import type { Person } from './people.js';
 import { platform } from './platform.js';
 import type { AnyEvents, Room } from './room.js';
+import { stringify } from './serializer.js';
 
 const Context = createContext<Client | undefined>(undefined);
 const NOBODY: readonly never[] = [];
@@ -140,7 +141,7 @@ function useJoin<Events extends object, Meta extends object, Value>(
   const joined = useRef<Room<Events, Meta>>(undefined);
   const last = useRef<{ key: object; room: Room<Events, Meta> }>(undefined);
   // Each render makes a new object with the same content.
-  const presence = JSON.stringify(options.presence);
+  const presence = stringify(options.presence);
   const tracked = useRef(presence);
   useEffect(() => {
     if (!hasTopic(topic)) return undefined;

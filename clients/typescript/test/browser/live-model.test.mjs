@@ -8,7 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
 import express from 'express';
-import { html, http, live, liveHandler, liveScript, refuse } from 'waxwing-client';
+import { html, http, js, live, liveHandler, liveScript, refuse } from 'waxwing-client';
 import { LIVE_FILE } from '../../scripts/bundle.mjs';
 import { startApp } from '../nodes.mjs';
 import { launch, skip } from './chromium.mjs';
@@ -248,7 +248,19 @@ const card = live('card', {
         <input class="row-${id}" name="a[0][b][${at}][x]">`)}</form>`,
 });
 
-const PARTS = { card, controls, costs, order, formset, guarded, forms, editor, preview, debounced, record };
+const ID = 2n ** 60n + 1n;
+const ids = live('ids', {
+  state: { id: '' },
+  events: {
+    pick({ state, payload, push }) {
+      state.id = `${payload.id}`;
+      push('picked', payload);
+    },
+  },
+  render: ({ state }) => html`<button phx-click="${js.push('pick', { id: ID })}">${state.id}</button>`,
+});
+
+const PARTS = { ids, card, controls, costs, order, formset, guarded, forms, editor, preview, debounced, record };
 let server, cluster, browser, url;
 
 async function start() {
@@ -518,6 +530,13 @@ describe('drafts in live pages', { skip }, () => {
     Object.assign(stored, { version: 4, side: 'c' });
     await press(tab, '#step');
     assert.deepEqual([await tab.inputValue('[name=side]:checked'), ...(await valuesOf(tab, 'updated_at'))], ['b', '3']);
+  });
+
+  test('commands and pushes keep 64-bit ids', async (context) => {
+    const tab = await open(context, 'ids');
+    await tab.evaluate(() => globalThis.addEventListener('phx:picked', ({ detail }) => (globalThis.picked = detail.id)));
+    await press(tab, 'button');
+    assert.deepEqual([await tab.textContent('button'), await tab.evaluate(() => globalThis.picked)], [`${ID}`, ID]);
   });
 
   test('autosave receives its new version', async (context) => {

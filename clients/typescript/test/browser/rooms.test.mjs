@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { startCluster, until } from '../nodes.mjs';
-import { enter, page, publish } from './pages.mjs';
+import { BlockedWebSocket, enter, page, publish } from './pages.mjs';
 
 let cluster;
 before(async () => {
@@ -34,6 +34,25 @@ test('event reaches others but not its sender', async (context) => {
   await until('bob has the second move', () => bob.seen.messages.length === 2);
   assert.equal(moves.length, 1);
 });
+
+for (const [line, options] of [['WebSocket', {}], ['long polling', { transport: BlockedWebSocket, longPollFallbackMs: 1 }]]) {
+  test(`64-bit ids keep their digits: ${line}`, async (context) => {
+    const [topic, id, client, payloads] = [topicOf(), 2n ** 60n + 1n, page(cluster.web[0], 'ann', options), []];
+    context.after(() => client.close());
+    // React Native lacks this function.
+    context.mock.property(JSON, 'rawJSON', undefined);
+    const room = await enter(client, topic, { self: true, presence: { id } });
+    room.onMessage((message) => payloads.push(message.json()));
+    const texts = [`{"id":${id},"n":1}`, `[-${id}]`, `{"id":${id},"text":"${id}"}`];
+    await publish(cluster, topic, texts[0]);
+    await publish(cluster, topic, texts[1]);
+    await until('the messages of the backend', () => payloads.length === 2);
+    assert.deepEqual(payloads, [{ id, n: 1 }, [-id]]);
+    await room.send('chat', { id, text: `${id}` });
+    await until('the own event and presence', () => payloads.length === 3 && room.people.length === 1);
+    assert.deepEqual([room.seen.messages, room.people[0].presences[0].meta], [texts, { id }]);
+  });
+}
 
 test('backend sends text, JSON and bytes', async (context) => {
   const topic = topicOf();
