@@ -394,6 +394,14 @@ export class Http {
     return (await this.requests.json<{ keys: number }>(path, 'keys', { namespace })).keys;
   }
 
+  /** @internal Whether a node refuses the user's tokens with this `iat`. `false` without an answer. */
+  async refuses(user: string, namespace: string | undefined, times: { iat: number; exp: number }): Promise<boolean> {
+    const headers = accessHeaders(this.token({ user, namespace, claims: times }), undefined);
+    // The token has no rights, so a node that accepts it answers `forbidden`.
+    const answer = this.requests.json('/v1/topics/lv:upload/presence/count', undefined, { namespace, headers });
+    return answer.then(() => false, ({ code }: WaxwingError) => code === 'unauthenticated');
+  }
+
   /** Lists `key` as present for `ttl` seconds, 30 by default. Call it again before they end. */
   async present(
     topic: string,
