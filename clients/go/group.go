@@ -6,6 +6,7 @@ package waxwing
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"waxwing.invalid/waxwing/internal/pb"
@@ -103,11 +104,11 @@ func (m *Member) Drain() {
 }
 
 // Close leaves at once. Unread messages are lost, and the other members receive a gap. Right
-// after Drain, they receive none if Next has returned all messages.
+// after Drain, they receive none if Next has returned all messages, unless the caller panics.
 func (m *Member) Close() error {
 	m.client.mu.Lock()
 	defer m.client.mu.Unlock()
-	if m.isLast {
+	if m.isLast && !isUnwinding() {
 		m.completeDrain()
 	}
 	unread := len(m.queue)
@@ -116,6 +117,22 @@ func (m *Member) Close() error {
 		return ErrClosed.with("%d unread events are lost; call Drain, and read to the end", unread)
 	}
 	return nil
+}
+
+// isUnwinding reports whether a panic or runtime.Goexit runs the caller as a deferred call. Unlike
+// recover, it does not stop the panic, and also works below a deferred function.
+func isUnwinding() bool {
+	var calls [64]uintptr
+	frames := runtime.CallersFrames(calls[:runtime.Callers(0, calls[:])])
+	for {
+		frame, more := frames.Next()
+		if frame.Function == "runtime.gopanic" || frame.Function == "runtime.Goexit" {
+			return true
+		}
+		if !more {
+			return false
+		}
+	}
 }
 
 func (m *Member) drain() {

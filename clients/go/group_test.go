@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -48,6 +49,28 @@ func TestOnlyMemberCloseCompletesDrain(t *testing.T) {
 		}
 		c.publish(other, "orders", "second")
 		c.expect(stayer, "second")
+		stayer.Drain()
+		_, err := stayer.Next(c.ctx)
+		c.is(err, ErrClosed)
+	}
+}
+
+func TestPanicAfterDrainBecomesGap(t *testing.T) {
+	c := newCluster(t, 1)
+	client := c.connect(0)
+	for _, fail := range []func(){func() { panic("oh") }, runtime.Goexit} {
+		quitter := c.joinGroup(client, 0)
+		c.publish(client, "orders", "first")
+		c.expect(quitter, "first")
+		stayer, ended := c.joinGroup(client, 0), make(chan any)
+		go func() {
+			defer func() { ended <- recover() }()
+			defer quitter.Close()
+			quitter.Drain()
+			fail()
+		}()
+		<-ended
+		c.expect(stayer, "gap member_lost 0")
 		stayer.Drain()
 		_, err := stayer.Next(c.ctx)
 		c.is(err, ErrClosed)
