@@ -141,6 +141,26 @@ test('details are the same on all nodes and in history', { skip }, async () => {
   assert.deepEqual(await messagesOf(late, 5), live.map((message) => ({ ...message, replayed: true })));
 });
 
+for (const reader of ['EventSource', 'fetch']) {
+  test(`renewal without history reports a gap: ${reader}`, { skip }, async (context) => {
+    const [topic, page] = [`room:${randomUUID()}`, await browser.newPage()];
+    context.after(() => page.unrouteAll({ behavior: 'ignoreErrors' }).then(() => page.close()));
+    // If a token expires before its stream opens, the next one serves the test.
+    const streamOf = () => `http://${cluster.web[0]}/v1/events?topic=${topic}&access_token=${tokenOf('ann', 3)}`;
+    await page.goto(`http://localhost:${server.address().port}/`);
+    await page.addScriptTag({ url: `http://${cluster.web[0]}/v1/renew.js` });
+    await page.route(page.url(), (route) => route.fulfill({ body: `<ul data-stream="${streamOf()}"></ul>` }));
+    await page.evaluate(([reader, stream]) => {
+      globalThis.received = '';
+      const write = (text) => void (globalThis.received += text);
+      const { EventSource, TextDecoderStream, WritableStream } = globalThis;
+      if (reader === 'EventSource') new EventSource(stream).addEventListener('gap', ({ data }) => write(data));
+      else void fetch(stream).then(({ body }) => body.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write })));
+    }, [reader, streamOf()]);
+    await page.waitForFunction(() => globalThis.received.includes('"reason":"reconnected"'));
+  });
+}
+
 // This test ends nodes, so it is the last one.
 test('page moves on from dead and silent addresses', { skip }, async (context) => {
   const silent = createSocketServer().listen(0, '127.0.0.1');
