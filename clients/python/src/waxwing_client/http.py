@@ -370,9 +370,9 @@ class Http:
     def _refuses(self, user: str, namespace: str | None, times: Mapping[str, int]) -> bool:
         """Whether a node refuses the user's tokens with this `iat`. Without an answer, false."""
         try:
-            token = self.token(user, namespace=namespace, claims=times)
+            # With the right, a node counts no refusal for an ordinary upload.
+            token = self.token(user, namespace=namespace, presence="lv:upload", claims=times)
             headers = self._headers(namespace) | {"Authorization": f"Bearer {token}"}
-            # The token has no rights, so a node that accepts it answers `forbidden`.
             self._transport.request("GET", "/v1/topics/lv:upload/presence/count", None, headers)
         except WaxwingError as error:
             return error.code == "unauthenticated"

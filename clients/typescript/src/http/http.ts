@@ -396,8 +396,8 @@ export class Http {
 
   /** @internal Whether a node refuses the user's tokens with this `iat`. `false` without an answer. */
   async refuses(user: string, namespace: string | undefined, times: { iat: number; exp: number }): Promise<boolean> {
-    const headers = accessHeaders(this.token({ user, namespace, claims: times }), undefined);
-    // The token has no rights, so a node that accepts it answers `forbidden`.
+    // With the right, a node counts no refusal for an ordinary upload.
+    const headers = accessHeaders(this.token({ user, namespace, presence: 'lv:upload', claims: times }), undefined);
     const answer = this.requests.json('/v1/topics/lv:upload/presence/count', undefined, { namespace, headers });
     return answer.then(() => false, ({ code }: WaxwingError) => code === 'unauthenticated');
   }
