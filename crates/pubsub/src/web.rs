@@ -43,7 +43,13 @@ pub fn is_reserved(event: &str) -> bool {
     let event = event.trim();
     is_of_channels(event)
         || event.starts_with("chan_reply_")
-        || matches!(event, MARK_EVENT | "token_expired" | "close" | "error" | "open")
+        || ends_stream(event)
+        || matches!(event, MARK_EVENT | "error" | "open")
+}
+
+/// Whether a node ends an event stream with this event. A message with it gets a prefix there.
+fn ends_stream(event: &str) -> bool {
+    matches!(event, "token_expired" | "close")
 }
 
 /// Length of the longest topic and event in a binary frame.

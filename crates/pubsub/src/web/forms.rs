@@ -19,7 +19,7 @@ use super::custom::CustomForms;
 use super::payload::{AS_BYTES, AS_MEMBERS, DATABASE_MEMBER, PayloadKind, header_of};
 use super::{
     BINARY_NAME_LEN_MAX, DEFAULT_EVENT, MARK_EVENT, WebForm, WebFrame, WebMessage, details,
-    put_frame, put_json,
+    ends_stream, put_frame, put_json,
 };
 use crate::batch::{Batch, ID_LEN};
 use crate::encode::SENDER_FIELD;
@@ -320,6 +320,9 @@ pub fn put_event(out: &mut Vec<u8>, event: &str, payload: &[u8], position: Optio
     }
     if event != DEFAULT_EVENT {
         out.extend_from_slice(b"event: ");
+        if ends_stream(event.trim()) {
+            out.extend_from_slice(b"message:");
+        }
         out.extend(
             event.bytes().map(|byte| if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }),
         );

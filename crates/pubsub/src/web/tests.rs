@@ -112,6 +112,8 @@ fn events_keep_lines_of_payload() {
         ("", &b"<p>a</p>\n<p>b</p>"[..], "data: <p>a</p>\ndata: <p>b</p>\n\n"),
         ("new", &b"a\r\nb\rc\n"[..], "event: new\ndata: a\ndata: b\ndata: c\ndata: \n\n"),
         ("a\nb", &b""[..], "event: a b\ndata: \n\n"),
+        ("close", &b"1"[..], "event: message:close\ndata: 1\n\n"),
+        ("token_expired", &b"1"[..], "event: message:token_expired\ndata: 1\n\n"),
         ("", &b"\xff"[..], "data: /w==\n\n"),
     ] {
         let batch = batch("t", &[(event, payload)]);
