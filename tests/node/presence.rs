@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster_tests::http::get;
 use cluster_tests::in_process::{Cluster, topic};
 use cluster_tests::wait::{until, within};
 use parking_lot::Mutex;
@@ -12,6 +13,8 @@ use waxwing_config::Config;
 use waxwing_membership::MemberState;
 use waxwing_node::NodeHandle;
 use waxwing_presence::{Owner, Track};
+use waxwing_proto::v1::presence_client::PresenceClient;
+use waxwing_proto::v1::{CountRequest, ListRequest};
 use waxwing_replicator::{Listed, Update, UpdateKind, Watcher, Watching};
 
 const LINGER: Duration = Duration::from_secs(5);
@@ -125,6 +128,26 @@ async fn ready_node_has_all_presences() {
     assert_eq!(early.state.lock().list.len(), 400);
     until("c is ready", async || c.membership().me().state == MemberState::Ready).await;
     assert_eq!(c.replicator().report().presences, 20_000);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn joining_node_lists_and_counts_all_presences() {
+    let mut cluster = Cluster::start(&["a"]).await;
+    track(&cluster.node("a"), &owner(1), "room", ["ann".to_owned()]);
+    cluster.add("b").await;
+    let (b, topic) = (cluster.take("b"), || "room".to_owned());
+    let (mut counts, mut lists) =
+        (PresenceClient::new(b.channel().await), PresenceClient::new(b.channel().await));
+    let http = async |path| get(b.bound().http.unwrap(), path).await.unwrap().body;
+    let (count, list, http_count, http_list) = tokio::join!(
+        counts.count(CountRequest { topic: topic() }),
+        lists.list(ListRequest { topic: topic(), ..ListRequest::default() }),
+        http("/v1/topics/room/presence/count"),
+        http("/v1/topics/room/presence"),
+    );
+    assert_eq!((count.unwrap().get_ref().keys, list.unwrap().get_ref().entries.len()), (1, 1));
+    assert!(http_count.contains(r#""keys":1"#), "{http_count}");
+    assert!(http_list.contains("ann"), "{http_list}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -52,6 +52,7 @@ impl Unary for v1::ListRequest {
         };
         let key = Some(key).filter(|key| !key.is_empty());
         let query = Query { key, limit: limit as usize, after };
+        deps.broker.until_presences_known().await;
         let page = deps.broker.presence_list(auth, &topic, &query);
         Ok(codec::page(&page.map_err(|error| convert::status_of(&error))?))
     }
@@ -66,6 +67,7 @@ impl Unary for v1::CountRequest {
         auth: &AuthContext,
         _: &HeaderMap,
     ) -> Result<Self::Response, Status> {
+        deps.broker.until_presences_known().await;
         let counted = deps.broker.presence_count(auth, &self.topic);
         Ok(codec::count(counted.map_err(|error| convert::status_of(&error))?))
     }

@@ -108,6 +108,7 @@ pub(super) async fn get(
     }
     if let Some(encoded) = of_count {
         let topic = percent_decode(encoded)?;
+        context.broker.until_presences_known().await;
         let count = context.broker.presence_count(&auth, &topic)?;
         return Ok(Json(CountRow::from(count)).into_response());
     }
@@ -116,6 +117,7 @@ pub(super) async fn get(
     };
     let topic = percent_decode(encoded)?;
     let query = query(&uri)?;
+    context.broker.until_presences_known().await;
     let page = context.broker.presence_list(&auth, &topic, &query)?;
     Ok(Json(listing(&topic, &page)).into_response())
 }

@@ -124,7 +124,9 @@ async fn get(node: &AppNode, path: &str) -> Value {
     let query = format!("auth_key=shop&auth_timestamp={}", Clock::new().unix_ms() / 1_000);
     let signature = signature("shop", &format!("GET\n/apps/1/{path}\n{query}"));
     let line = format!("GET /apps/1/{path}?{query}&auth_signature={signature}");
-    serde_json::from_str(&request(node.web, &line, "", "").await.unwrap().body).unwrap()
+    let body = request(node.web, &line, "", "").await.unwrap().body;
+    // An error is plain text.
+    serde_json::from_str(&body).unwrap_or(Value::String(body))
 }
 
 async fn trigger(node: &AppNode, channel: &str, data: &str) {
@@ -484,6 +486,19 @@ async fn other_node_counts_confirmed_members() {
     page.subscribe("presence-a", Some(7)).await;
     assert_eq!(get(&b, "channels/presence-a/users").await["users"], json!([{ "id": "7" }]));
     until("b counts the page", async || get(&b, "connections").await["connections"] == 1).await;
+}
+
+#[tokio::test]
+async fn frozen_node_fails_the_count_of_connections() {
+    let is_refused = async || {
+        let a = AppNode::start_with(FILE.as_bytes(), &["--name=a"]).await;
+        let seed = format!("--join={}", a.peer);
+        let b = AppNode::start_with(FILE.as_bytes(), &["--name=b", &seed]).await;
+        a.process.stop();
+        get(&b, "connections").await == "node a has not sent its count; try again"
+    };
+    // On a busy machine, the node may be down before the answer. The test then tries other nodes.
+    until("b refuses an incomplete count", is_refused).await;
 }
 
 #[tokio::test]

@@ -27,6 +27,12 @@ const FAILURE_NOTICED: Duration = Duration::from_secs(10);
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Broker {
+    /// Waits until a joining node has the presences of its peers. Call this before a client's list
+    /// or count.
+    pub async fn until_presences_known(&self) {
+        self.shared.replicator.until_joined().await;
+    }
+
     /// Returns one page of the topic's presences.
     pub fn presence_list(
         &self,

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use waxwing_membership::MemberState;
 
 use crate::{LiveStatus, ProblemStatus};
 
@@ -113,6 +114,17 @@ pub struct NodeRow {
     pub clock_ahead_ms: i64,
     /// Advertised address of the HTTP port, where it has the same page. May be empty.
     pub http: String,
+}
+
+impl NodeRow {
+    pub(super) fn is_live(&self) -> bool {
+        [MemberState::Down, MemberState::Leaving].iter().all(|state| self.state != state.as_str())
+    }
+
+    /// Whether the node is live, and the document lacks its figures.
+    pub fn is_silent(&self) -> bool {
+        self.is_live() && !self.answers
+    }
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

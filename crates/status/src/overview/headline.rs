@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use waxwing_broker::View;
-use waxwing_membership::MemberState;
 use waxwing_runtime::problem_codes::{self as codes, ProblemCode, Severity};
 
 use super::document::{Headline, NodeRow, ProblemRow};
@@ -90,10 +89,8 @@ pub(super) fn headline(problems: &[ProblemRow], nodes: &[NodeRow], view: &View) 
             next_step: capitalized(&problem.hint),
         };
     }
-    let is = |node: &NodeRow, state: MemberState| node.state == state.as_str();
-    let is_live = |node: &&NodeRow| !is(node, MemberState::Down) && !is(node, MemberState::Leaving);
-    let live = || nodes.iter().filter(is_live);
-    if let Some(NodeRow { name, silence, http, .. }) = live().find(|node| !node.answers) {
+    let live = || nodes.iter().filter(|node| node.is_live());
+    if let Some(NodeRow { name, silence, http, .. }) = nodes.iter().find(|node| node.is_silent()) {
         return Headline {
             level: Severity::Info.as_str().to_owned(),
             text: format!("No problem is known, but {name} sends no figures: {silence}"),

@@ -133,10 +133,7 @@ impl PusherApi<'_> {
                 Ok(answer)
             }
             ApiRequest::Users { channel } => self.users(&channel).await,
-            ApiRequest::Connections => {
-                let view = View::Namespace(self.auth.namespace().clone());
-                Ok(json!({ "connections": self.deps.status.overview(&view).await.now.connections }))
-            }
+            ApiRequest::Connections => self.connections().await,
             ApiRequest::Terminate { user } => Box::pin(self.terminate(&user)).await,
         }
     }
@@ -232,6 +229,7 @@ impl PusherApi<'_> {
         let (wanted, topic, mut answer) =
             (wanted.of_channel(channel), self.topic(channel)?, json!({}));
         if wanted.user_count {
+            broker.until_presences_known().await;
             answer["user_count"] = broker.presence_count(&self.auth, channel)?.keys.into();
         }
         if wanted.subscription_count {
@@ -253,6 +251,7 @@ impl PusherApi<'_> {
     }
 
     async fn users(&self, channel: &str) -> Result<Value, Refusal> {
+        self.deps.broker.until_presences_known().await;
         self.deps.router.fetch_presences(&self.topic(channel)?).await;
         let (mut users, mut query) = (Vec::new(), Query::default());
         loop {
@@ -264,6 +263,16 @@ impl PusherApi<'_> {
                 return Ok(json!({ "users": users }));
             }
         }
+    }
+
+    async fn connections(&self) -> Result<Value, Refusal> {
+        let view = View::Namespace(self.auth.namespace().clone());
+        let overview = self.deps.status.overview(&view).await;
+        if let Some(node) = overview.nodes.iter().find(|node| node.is_silent()) {
+            let message = format!("node {} has not sent its count; try again", node.name);
+            return Err(ApiError(503, message).into());
+        }
+        Ok(json!({ "connections": overview.now.connections }))
     }
 
     async fn terminate(&self, user: &str) -> Result<Value, Refusal> {
