@@ -1850,7 +1850,7 @@ pub struct CopyCounts {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CountsHeard {}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LogItem {
     /// The number of the last message, or of the deletion.
     #[prost(uint64, tag = "1")]
@@ -1866,6 +1866,9 @@ pub struct LogItem {
     /// like `LogPart.highest`, for the last item of a topic with `latest`
     #[prost(fixed64, tag = "8")]
     pub highest: u64,
+    /// Only in `CopyAppend`, for the oldest item of a topic: the keys of evicted messages.
+    #[prost(message, repeated, tag = "9")]
+    pub keys: ::prost::alloc::vec::Vec<KeyUse>,
     #[prost(oneof = "log_item::Content", tags = "5, 6, 7")]
     pub content: ::core::option::Option<log_item::Content>,
 }
@@ -2280,7 +2283,7 @@ pub struct StoredHeader {
     #[prost(bool, tag = "8")]
     pub is_incomplete: bool,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StoredItem {
     #[prost(message, optional, tag = "1")]
     pub item: ::core::option::Option<LogItem>,

@@ -486,6 +486,38 @@ scenarios! {
         join ann n2 log:0
         expect ann paid",
 
+    /// `paid` is evicted, and only copies that were made afterwards remain.
+    repeat_of_evicted_message_arrives_once_after_restarts: "
+        nodes 3
+        join ann n2 short:0
+        publish n0 short:0 paid key
+        publish n0 short:0 a
+        publish n0 short:0 b
+        publish n0 short:0 c
+        publish n0 short:0 d
+        publish n0 short:0 e
+        wait 3000
+        publish n0 short:0 f other
+        wait 3000
+        drain n1
+        start n1
+        recover 3
+        drain n0
+        start n0
+        recover 3
+        leave ann
+        join ann n0 short:0
+        drain n2
+        start n2
+        recover 3
+        drain n0
+        start n0
+        recover 3
+        leave ann
+        join ann n2 short:0
+        send n1 short:0 paid key
+        expect ann paid a b c d e f",
+
     /// n1's copy lacks the first message, so only the subscriber's position has its key.
     repeat_arrives_once_after_kill_without_keeper: "
         nodes 2

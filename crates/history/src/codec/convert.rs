@@ -39,6 +39,7 @@ pub(crate) fn to_item(item: &Item, now: Time) -> pb::LogItem {
         age_ms: millis(now.since(item.at)),
         highest: item.highest.0,
         user: item.user.as_deref().unwrap_or_default().to_owned(),
+        keys: item.keys.iter().map(to_key).collect(),
         content: Some(content),
     }
 }
@@ -52,7 +53,7 @@ pub(crate) fn parse_items(
     now: Time,
 ) -> Result<Vec<Item>, CodecError> {
     use pb::log_item::Content as Kind;
-    let parse = |pb::LogItem { last, before, age_ms, user, highest, content }| {
+    let parse = |pb::LogItem { last, before, age_ms, user, highest, keys, content }| {
         let content = match content.ok_or(CodecError::Unknown)? {
             Kind::Batch(batch) => {
                 let batch = parse_kept(batch, start, node, hasher)?;
@@ -70,7 +71,8 @@ pub(crate) fn parse_items(
         };
         let at = ago(now, Duration::from_millis(age_ms));
         let user = Some(user).filter(|user| !user.is_empty()).map(Into::into);
-        Ok(Item { last, before, at, user, highest: Stamp(highest), content })
+        let keys = keys.iter().filter_map(|key| parse_key(key, start)).collect();
+        Ok(Item { last, before, at, user, highest: Stamp(highest), keys, content })
     };
     items.into_iter().map(parse).collect()
 }

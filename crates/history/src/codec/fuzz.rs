@@ -83,7 +83,7 @@ mod samples {
     fn items() -> Items {
         let item = |last, seconds, content| {
             let (at, user) = (ago(NOW, Duration::from_secs(seconds)), Some("ann".into()));
-            Item { last, before: 3, at, user, highest: Stamp(last), content }
+            Item { last, before: 3, at, user, highest: Stamp(last), keys: Vec::new(), content }
         };
         let items = vec![
             item(6, 30, Content::Batch(batch())),

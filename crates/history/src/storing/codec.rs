@@ -278,7 +278,15 @@ mod tests {
         let now = Clock::new().of_node().now();
         let (at, content) =
             (ago(now, Duration::from_secs(10)), Content::Batch(Arc::new(batch(5, 1))));
-        let written = Item { last: 5, before: 0, at, user: None, highest: Stamp(1), content };
+        let written = Item {
+            last: 5,
+            before: 0,
+            at,
+            user: None,
+            highest: Stamp(1),
+            keys: Vec::new(),
+            content,
+        };
         let row = item(&written, Moment { now, unix_ms: 100_000 });
         // In the last case, the wall clock has gone back.
         for (unix_ms, seconds) in [(100_000, 10), (160_000, 70), (40_000, 10)] {

@@ -111,7 +111,9 @@ const FEW_TRACES: u64 = 4_096;
 
 /// Approximate size of an item without messages in a call.
 const TRACE_BYTES: usize = 256;
-/// Memory of such an item, and of its topic.
+/// The same for the key of an evicted message.
+const KEY_BYTES: usize = 32;
+/// Memory of an item without messages, and of its topic.
 pub(super) const TRACE_MEMORY: u64 = 512;
 /// Memory of a batch beyond `Batch::cost`, with its entries in the indexes.
 const BATCH_MEMORY: u64 = 500;
@@ -316,7 +318,7 @@ impl Log {
         if items.floor > self.upto {
             self.unsure = self.unsure.max(items.floor);
         }
-        for Item { last, before, at, user, highest, content } in items.items {
+        for Item { last, before, at, user, highest, keys, content } in items.items {
             if last <= self.upto {
                 continue;
             }
@@ -329,6 +331,7 @@ impl Log {
                         // The other log has evicted messages before they came here.
                         self.evict_all(batch.topic());
                     }
+                    self.adopt_keys(batch.topic(), &keys, at);
                     let keep = rules.of(batch.topic()).unwrap_or(unknown);
                     let superseded = (highest > batch.stamp()).then(|| batch.topic().clone());
                     self.push(LoggedBatch::new(batch, at, user), before, keep);
@@ -339,6 +342,7 @@ impl Log {
                 Content::Evicted(topic) => {
                     self.finish_topic(&topic);
                     self.evict_all(&topic);
+                    self.adopt_keys(&topic, &keys, at);
                     self.leave_trace(topic, (last, at), Floor { number: before, at }, highest);
                 }
                 Content::Deletion(deletion) => {
@@ -358,10 +362,19 @@ impl Log {
 
     /// The items after a number, with about `bytes_max` bytes.
     pub fn after(&self, number: u64, bytes_max: usize) -> Items {
+        self.after_with_keys(number, number, bytes_max)
+    }
+
+    /// Like `after`, for a copy that has the keys of evicted messages only up to `keys_upto`.
+    pub(super) fn after_with_keys(&self, number: u64, keys_upto: u64, bytes_max: usize) -> Items {
         let (mut items, mut bytes, cleared) = (Vec::<Item>::new(), 0, self.cleared_upto());
         let mut upto = self.upto.max(number);
         for (last, entry) in self.entries(number.max(cleared)) {
-            let Some(item) = self.item(last, entry) else { continue };
+            let Some(mut item) = self.item(last, entry) else { continue };
+            if let Some(topic) = entry.topic() {
+                item.keys = self.keys_before(topic, last, keys_upto);
+            }
+            bytes += item.keys.len() * KEY_BYTES;
             bytes += match &item.content {
                 Content::Batch(batch) => batch.cost(),
                 Content::Evicted(_) | Content::Deletion(_) => TRACE_BYTES,
@@ -500,6 +513,8 @@ pub struct Item {
     pub user: Option<Arc<str>>,
     /// For the last item of a topic with `latest`: `TopicItems::highest`.
     pub highest: Stamp,
+    /// Only on the way to a copy, for the oldest item of a topic: the keys of evicted messages.
+    pub keys: Vec<KeyUse>,
     pub content: Content,
 }
 
@@ -539,11 +554,11 @@ pub struct Items {
 }
 
 impl Items {
-    /// Approximate size of the messages.
+    /// Approximate size of the messages and keys.
     pub fn bytes(&self) -> usize {
         let size =
             |item: &Item| if let Content::Batch(batch) = &item.content { batch.cost() } else { 0 };
-        self.items.iter().map(size).sum()
+        self.items.iter().map(|item| size(item) + item.keys.len() * KEY_BYTES).sum()
     }
 
     /// Consecutive parts with at most `SLICE` items. There is at least one.

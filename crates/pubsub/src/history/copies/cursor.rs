@@ -22,6 +22,11 @@ pub struct Cursor {
     pub upto: u64,
     /// The last part had everything that the log had.
     pub has_all: bool,
+    /// The end of the last part that had everything.
+    all_upto: u64,
+    /// The other node has the keys of all evicted messages up to this number. They travel with the
+    /// oldest item of their topic, so this number rises only when the copy has had everything.
+    keys_upto: u64,
     /// When the copy last got a part. `None` if that is unknown.
     continued: Option<Time>,
 }
@@ -36,11 +41,17 @@ impl Cursor {
     pub fn part(&mut self, log: &Log, bytes_max: usize, now: Time) -> Part {
         let is_late = self.continued.is_none_or(|at| now.since(at) >= INTERRUPTED_MAX);
         if is_late && self.upto < log.floor() {
-            self.upto = 0;
+            *self = Self::at(0);
+        }
+        if self.upto >= self.all_upto {
+            self.keys_upto = self.all_upto;
         }
         self.continued = Some(now);
-        let items = log.after(self.upto, bytes_max);
+        let items = log.after_with_keys(self.upto, self.keys_upto.min(self.upto), bytes_max);
         self.has_all = items.upto >= log.upto();
+        if self.has_all {
+            self.all_upto = items.upto;
+        }
         Part { after: self.upto, items, generation: None, ended_at: None }
     }
 }
@@ -49,12 +60,41 @@ impl Cursor {
 mod tests {
     use std::time::Duration;
 
-    use waxwing_base::history_rules::Keep;
+    use waxwing_base::history_rules::{HistoryRules, Keep};
     use waxwing_base::types::Time;
 
     use super::Cursor;
     use crate::history::log::Log;
     use crate::history::log::tests::{batch, origin, topic};
+    use crate::once::OnceKey;
+
+    /// Each part has one item, so the copy passes the evicted messages before their keys arrive.
+    #[test]
+    fn copy_receives_each_evicted_key_once() {
+        let (origin, rules) = (origin(7), HistoryRules::default());
+        let [kept, gone, other] = ["kept", "gone", "other"].map(|name| topic("default", name));
+        let (mut log, mut copy) = (Log::new(origin.start()), Log::new(origin.start()));
+        let (mut cursor, mut number, mut sent) = (Cursor::at(0), 0, 0);
+        for topics in [&[&kept, &gone, &other, &kept, &gone][..], &[&kept, &kept], &[&kept]] {
+            for topic in topics {
+                number += 1;
+                let mut batch = batch(&origin, topic, (number, 1), 0, 10);
+                batch.set_key(OnceKey::from_bits(number), None);
+                log.append(&batch, None, Keep { messages: 1, ..Keep::DEFAULT }, Time::ZERO);
+            }
+            log.evict(&gone);
+            while cursor.upto < log.upto() {
+                let items = cursor.part(&log, 1, Time::ZERO).items;
+                sent += items.items.iter().map(|item| item.keys.len()).sum::<usize>();
+                cursor.upto = items.upto;
+                copy.extend(items, &rules);
+            }
+        }
+        let numbers = |topic| copy.keys_after(topic, 0, 0).keys.into_iter().map(|it| it.first);
+        assert_eq!(Vec::from_iter(numbers(&kept)), [1, 4, 6, 7, 8]);
+        assert_eq!(Vec::from_iter(numbers(&gone)), [2, 5]);
+        assert_eq!(sent, 4);
+    }
 
     /// The log has forgotten a topic whose last message was later than all others.
     #[test]

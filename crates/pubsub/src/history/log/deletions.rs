@@ -71,7 +71,15 @@ impl Log {
             self.upto = number;
             let content = Content::Deletion(deletion.clone());
             let highest = Stamp::default();
-            let item = Item { last: number, before: 0, at: now, user: None, highest, content };
+            let item = Item {
+                last: number,
+                before: 0,
+                at: now,
+                user: None,
+                highest,
+                keys: Vec::new(),
+                content,
+            };
             self.traces.insert(number, item);
         }
         self.begin_deletion(deletion.clone(), Reach::Item(number))

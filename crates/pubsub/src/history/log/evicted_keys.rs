@@ -42,10 +42,16 @@ impl EvictedKeys {
 
     /// Keeps the batch's key, if it has one.
     pub(super) fn add(&mut self, evicted: &LoggedBatch, memory_max: u64) {
-        let (Some(used), topic) = (evicted.batch.key_use(), evicted.batch.topic()) else { return };
+        if let Some(used) = evicted.batch.key_use() {
+            self.insert(evicted.batch.topic(), used, evicted.at, memory_max);
+        }
+    }
+
+    /// Keeps the key of a message that was published no later than `at`.
+    pub(super) fn insert(&mut self, topic: &Topic, used: KeyUse, at: Time, memory_max: u64) {
         self.by_topic.entry(topic.clone()).or_default().push_back(used);
         let order = self.by_namespace.entry(topic.namespace().clone()).or_default();
-        order.push_back((evicted.at + KEPT, topic.clone()));
+        order.push_back((at + KEPT, topic.clone()));
         self.len += 1;
         if self.memory() > memory_max
             && let Some(order) = self.by_namespace.values_mut().max_by_key(|order| order.len())

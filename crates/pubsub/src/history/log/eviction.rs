@@ -244,7 +244,8 @@ impl Log {
             *self.quiet_counts.entry(topic.namespace().clone()).or_default() += 1;
         }
         let content = Content::Evicted(topic);
-        let item = Item { last, before: floor.number, at, user: None, highest, content };
+        let item =
+            Item { last, before: floor.number, at, user: None, highest, keys: Vec::new(), content };
         self.traces.insert(last, item);
     }
 }

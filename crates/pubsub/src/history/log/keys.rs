@@ -1,10 +1,11 @@
 //! Lists the idempotency keys that a log has of a topic, also those of evicted messages.
 //!
 //! A read lists the last keys before its messages. The reader requests the others once, in pages.
+//! A copy receives the keys of the messages that were evicted before it could receive them.
 
 use std::collections::VecDeque;
 
-use waxwing_base::types::Topic;
+use waxwing_base::types::{Time, Topic};
 
 use super::Log;
 use super::topic::LoggedBatch;
@@ -14,6 +15,8 @@ use crate::once::KeyUse;
 const LISTED_MAX: usize = 200;
 /// Number of messages that a page covers.
 const PAGE_MAX: usize = 5_000;
+/// Number of a topic's evicted keys that a copy receives. They fit into a frame beside any batch.
+const COPIED_MAX: usize = 20_000;
 
 /// Consecutive keys of a topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -58,6 +61,28 @@ impl Log {
         let mut keys = Vec::from_iter(newest.by_ref().take(LISTED_MAX).filter_map(|(_, it)| it));
         keys.reverse();
         (keys, newest.next().map_or(0, |(number, _)| number))
+    }
+
+    /// The newest evicted keys after a number, if `last` belongs to the topic's oldest item.
+    pub(super) fn keys_before(&self, topic: &Topic, last: u64, after: u64) -> Vec<KeyUse> {
+        let Some(keys) = self.evicted_keys.of(topic) else { return Vec::new() };
+        let oldest = self.topics.get(topic).and_then(|log| log.batches.front());
+        if oldest.is_some_and(|oldest| oldest.last != last) {
+            return Vec::new();
+        }
+        let first = keys.partition_point(|used| used.first <= after);
+        keys.range(first.max(keys.len().saturating_sub(COPIED_MAX))..).copied().collect()
+    }
+
+    /// Adds `Item::keys` to a copy. A copy that has the previous message has these keys too.
+    pub(super) fn adopt_keys(&mut self, topic: &Topic, keys: &[KeyUse], at: Time) {
+        if keys.is_empty() || self.topics.get(topic).is_some() {
+            return;
+        }
+        let newest = self.evicted_keys.of(topic).and_then(VecDeque::back).map_or(0, |it| it.first);
+        for used in keys.iter().filter(|used| used.first > newest) {
+            self.evicted_keys.insert(topic, *used, at, self.sizes.limits().for_keys());
+        }
     }
 
     fn batches_with_keys(&self, topic: &Topic) -> Option<&VecDeque<LoggedBatch>> {

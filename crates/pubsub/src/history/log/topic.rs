@@ -201,7 +201,7 @@ impl TopicLog {
         // Encoded forms would stay in the log, so each copy gets a batch of its own.
         let content = Content::Batch(Arc::new(batch.without_forms()));
         let highest = self.latest_stamp().filter(|_| last == self.last()).unwrap_or_default();
-        Some(Item { last, before, at: *at, user: user.clone(), highest, content })
+        Some(Item { last, before, at: *at, user: user.clone(), highest, keys: Vec::new(), content })
     }
 
     fn index_of(&self, last: u64) -> Option<usize> {
