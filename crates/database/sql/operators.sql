@@ -126,8 +126,10 @@ BEGIN
     PERFORM waxwing._pause(in_namespace, queue, in_namespace, (s->>'paused')::boolean IS TRUE);
   END IF;
   PERFORM waxwing._wake('jobs');
-  PERFORM waxwing._audit(in_namespace, 'queue_set',
-    json_build_object('queue', queue, 'settings', s));
+  IF EXISTS (SELECT FROM json_object_keys(s)) THEN
+    PERFORM waxwing._audit(in_namespace, 'queue_set',
+      json_build_object('queue', queue, 'settings', s));
+  END IF;
   RETURN (SELECT q FROM json_array_elements(waxwing.queue_list(in_namespace)) q
     WHERE q->>'name' = queue);
 END $$;
