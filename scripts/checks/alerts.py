@@ -44,6 +44,8 @@ name = "shop"
 pattern = "room:*"
 history = "100 1h"
 store = true
+"""
+QUEUE = """
 [[app.queue]]
 name = "mail"
 pull = true
@@ -52,7 +54,8 @@ pull = true
 
 def start(program: Path, nodes: Sequence[Node], *flags: object) -> None:
     app, secret, access = (nodes[0].folder / name for name in ("app.toml", "secret", "access.toml"))
-    app.write_text(APP)
+    # A node without a database warns of a queue.
+    app.write_text(APP + QUEUE if "--database-url" in flags else APP)
     secret.touch(0o600)
     secret.write_text(secrets.token_hex(32))
     key = run(program, "key", "create", "--file", access, "--admin", "--publish", "*").strip()
@@ -68,7 +71,7 @@ def start(program: Path, nodes: Sequence[Node], *flags: object) -> None:
 def with_database(program: Path) -> Iterator[tuple[Node, Postgres]]:
     with temporary_postgres(fsync="off") as postgres, temporary_nodes(1) as nodes:
         app = nodes[0].folder / "app.toml"
-        app.write_text(APP)
+        app.write_text(APP + QUEUE)
         run(program, "database", "migrate", "--database", postgres.url, "--app-file", app)
         start(program, nodes, "--expect", 1, "--database-url", postgres.url)
         wait_metric(nodes[0], "waxwing_dispatcher 1")
@@ -204,7 +207,7 @@ def audit(program: Path) -> None:
         expect("old records go", int(postgres.sql("SELECT count(*) FROM waxwing.audit")) < 11_000)
         expect("other actions stay", "job_change" in command("database", "audit", "-n", "default"))
 
-        (node.folder / "app.toml").write_text(APP.replace("100 1h", "5 1h"))
+        (node.folder / "app.toml").write_text(APP.replace("100 1h", "5 1h") + QUEUE)
         line = 'by="file" what="changed the rule room:* of default"'
         wait(f"the log has {line}", lambda: line in node.log_text())
         node.run("drain", node.name)

@@ -1,5 +1,6 @@
 // Tests docs/recipes/fastapi.md. Both of its backends must behave alike.
 import assert from "node:assert/strict";
+import { until } from "../nodes.mjs";
 import { shows } from "./project.mjs";
 
 export const testFastapi = testChat.bind(null, "uvicorn");
@@ -18,7 +19,9 @@ async function testChat(server, test, project) {
     await project.serve(server);
     [ann, bob] = await Promise.all(["ann", "bob"].map(user => project.open(`/?user=${user}`)));
     await bothShow("b", "ann, bob");
-    assert.equal((await project.shell("curl http://localhost:8000/online")).trim(), '["ann","bob"]');
+    // The backend may call another node, which lists a presence up to 200 ms later.
+    const online = async () => (await project.shell("curl http://localhost:8000/online")).trim();
+    await until("the backend lists both users", async () => (await online()) === '["ann","bob"]');
   });
   await test("the handler publishes only valid messages", async () => {
     await ann.press("input", "Enter");
