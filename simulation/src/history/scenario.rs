@@ -3,9 +3,9 @@
 //! Each line has one step. The first one is `nodes 3`, or `nodes 3 with disks` for stored topics.
 //! It can also have `with 2 disks`, `in 2 zones` and `expecting 5`. Nodes are `n0`, `n1` and so on,
 //! and each one's keeper is the next. The rule of `log:0` keeps all messages, that of `short:0`
-//! five, `unstored:0` is never stored, and `price:0` has `latest`. With `for values`, only the prices
-//! have rules, so the nodes forget a start after 17 minutes. With `with pages`, a replay has one
-//! message in each page.
+//! five, `unstored:0` is never stored, and `price:0` has `latest`. With `for values`, only the
+//! prices have rules, so the nodes forget a start after 17 minutes. With `with pages`, a replay has
+//! one message in each page.
 //!
 //! | Step | Meaning |
 //! | --- | --- |
