@@ -15,7 +15,6 @@ from urllib.parse import urlencode
 from uuid import uuid4
 
 import pytest
-from conftest import app_node
 from django import forms
 from django.contrib.auth import get_user_model
 from django.core import mail
@@ -37,9 +36,7 @@ from waxwing_client.django import (
     render_live,
     upload_error,
 )
-from waxwing_client.django.client import use
 from waxwing_client.django.testing import LivePage
-from waxwing_client.http import Http
 
 pytestmark = pytest.mark.usefixtures("waxwing_fake")
 
@@ -139,20 +136,6 @@ def test_event_receives_files_and_deletes_them(tmp_path: Path) -> None:
     expected = [["empty.txt", "text/plain", ""], ["ж&.png", "image/png", PNG.hex()]]
     assert page.answer["response"] == {"fields": ["note"], "files": expected}
     assert (page.kept, stored(tmp_path)) == (False, 0)
-
-
-def test_removed_user_stores_no_file(tmp_path: Path) -> None:
-    app = '[[app]]\nname = "shop"\nnamespaces = ["default", "t-*"]'
-    with app_node(tmp_path, app) as node, Http(app=node.variable) as http, use(http):
-        ticket, other = (
-            ticket_of(show(f'{{% live "Expense" namespace="t-{it}" %}}')) for it in "12"
-        )
-        assert upload(ticket).status_code == 200
-        http.remove("ann", namespace="t-1")
-        assert (upload(ticket).json().get("reason"), stored(tmp_path)) == ("upload_forbidden", 1)
-        assert upload(other).status_code == 200
-    with use(http):  # The node has ended.
-        assert upload(other).status_code == 200
 
 
 def test_reference_lasts_until_a_submit_succeeds() -> None:

@@ -367,17 +367,6 @@ class Http:
     def _headers(self, namespace: str | None) -> dict[str, str]:
         return _tenant(self._namespace_of(namespace))
 
-    def _refuses(self, user: str, namespace: str | None, times: Mapping[str, int]) -> bool:
-        """Whether a node refuses the user's tokens with this `iat`. Without an answer, false."""
-        try:
-            # With the right, a node counts no refusal for an ordinary upload.
-            token = self.token(user, namespace=namespace, presence="lv:upload", claims=times)
-            headers = self._headers(namespace) | {"Authorization": f"Bearer {token}"}
-            self._transport.request("GET", "/v1/topics/lv:upload/presence/count", None, headers)
-        except WaxwingError as error:
-            return error.code == "unauthenticated"
-        return False
-
     def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
         if "key" not in row:  # A job can't have both.
             row = {"once": uuid4().hex, **row}

@@ -394,14 +394,6 @@ export class Http {
     return (await this.requests.json<{ keys: number }>(path, 'keys', { namespace })).keys;
   }
 
-  /** @internal Whether a node refuses the user's tokens with this `iat`. `false` without an answer. */
-  async refuses(user: string, namespace: string | undefined, times: { iat: number; exp: number }): Promise<boolean> {
-    // With the right, a node counts no refusal for an ordinary upload.
-    const headers = accessHeaders(this.token({ user, namespace, presence: 'lv:upload', claims: times }), undefined);
-    const answer = this.requests.json('/v1/topics/lv:upload/presence/count', undefined, { namespace, headers });
-    return answer.then(() => false, ({ code }: WaxwingError) => code === 'unauthenticated');
-  }
-
   /** Lists `key` as present for `ttl` seconds, 30 by default. Call it again before they end. */
   async present(
     topic: string,

@@ -6,7 +6,6 @@ import { WaxwingError } from '../errors.js';
 import { matches } from '../glob.js';
 import { readSecret, refuse, type Decide } from '../http/calls.js';
 import { bodyOf, chunksOf, expressHandler, handler } from '../http/handler.js';
-import { http, type Http } from '../http/http.js';
 import { Routes } from '../http/routes.js';
 import { token, TokenTooLongError } from '../http/token.js';
 import { checkNames, TOKEN_LENGTH_MAX, toJson, wellFormed } from '../input.js';
@@ -191,18 +190,15 @@ export function uploadHandler(options: AppOptions = {}): LiveHandler {
   checkOptions('uploadHandler(options)', options, ['app']);
   const headers = { 'content-type': 'application/json' };
   const queryOf = (url = '') => new URLSearchParams(url.replace(/^[^?]*/, ''));
-  let nodes: Http | undefined;
-  const refuses: Http['refuses'] = (...args) => (nodes ??= http(options)).refuses(...args);
-  const uploads = () => ({ ...uploadsOf(options), refuses });
   return routeOf(
     async (request) => {
       const header = (name: string) => request.headers.get(name) ?? '';
-      const result = await receiveUpload(uploads(), queryOf(request.url), header, chunksOf(request));
+      const result = await receiveUpload(uploadsOf(options), queryOf(request.url), header, chunksOf(request));
       return new Response(toJson(result.body), { status: result.status, headers });
     },
     (request, response, next) => {
       const header = (name: string) => String(request.headers[name] ?? '');
-      receiveUpload(uploads(), queryOf(request.url), header, bodyOf(request))
+      receiveUpload(uploadsOf(options), queryOf(request.url), header, bodyOf(request))
         // A browser reads a refusal only after it has sent the complete file.
         .finally(() => request.resume())
         .then(({ status, body }) => response.writeHead(status, headers).end(toJson(body)))

@@ -45,7 +45,7 @@ function isAccepted(type: string, types: readonly string[]): boolean {
 }
 
 export async function receiveUpload(
-  { secret, storage, refuses }: Uploads,
+  { secret, storage }: Uploads,
   query: URLSearchParams,
   header: (name: string) => string,
   body: AsyncIterable<Uint8Array> | Uint8Array[],
@@ -54,8 +54,6 @@ export async function receiveUpload(
   const ticket = readSigned(secret, 'ticket', header('x-upload-ticket'));
   const declared = declaredName(ticket?.fields ?? {}, field);
   if (!ticket || !declared) return refusal('upload_forbidden');
-  const { user, namespace, iat, exp } = ticket;
-  if (user && (await refuses?.(user, namespace, { iat, exp }))) return refusal('upload_forbidden');
   if (/^\.{0,2}$|[/\\\p{Cc}]/u.test(name) || encode(name).length > 255) return refusal('bad_file_name');
   const limits = ticket.fields[declared]!;
   const size = Number(/^\d+$/.exec(header('content-length'))?.[0]);

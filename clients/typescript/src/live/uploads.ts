@@ -4,7 +4,6 @@
 import { toBase64Url } from '../app.js';
 import { WaxwingError } from '../errors.js';
 import { isEqual, refuse, type Answer } from '../http/calls.js';
-import type { Http } from '../http/http.js';
 import { toJson } from '../input.js';
 import { encode, type Json } from '../model.js';
 import { checkOptions, optionsError } from '../options.js';
@@ -16,14 +15,12 @@ import { declaredName } from './upload-name.js';
 export interface Uploads {
   secret: string;
   storage: UploadStorage;
-  /** Checks with the nodes, which alone know the removals. A test has no nodes. */
-  refuses?: Http['refuses'];
 }
 
 type Limits = Record<string, { max_size: number; max_files: number; types: readonly string[] }>;
 type Owner = Pick<LiveCall, 'namespace' | 'user' | 'name' | 'args'>;
 interface Signed {
-  ticket: { owner: string; folder: string; fields: Limits; user?: string; namespace?: string; iat: number };
+  ticket: { owner: string; folder: string; fields: Limits };
   file: { owner: string; field: string; key: string; name: string; type: string; size: number };
 }
 
@@ -101,7 +98,7 @@ export function readSigned<Purpose extends keyof Signed>(
   secret: string,
   purpose: Purpose,
   signed: string,
-): (Signed[Purpose] & { exp: number }) | undefined {
+): Signed[Purpose] | undefined {
   const [text = ''] = signed.split('.', 1);
   if (!isEqual(signed, withMac(secret, purpose, text))) return undefined;
   const json = new TextDecoder().decode(runtime.fromBase64(text));
@@ -144,8 +141,7 @@ export function ticketOf(secret: string, call: Owner, fields: Limits, seconds = 
   const owner = ownerOf(call);
   // Guests have the same owner, and one must not fill the folder of the others.
   const folder = call.user ? owner : toHex(runtime.randomBytes(16));
-  const { user, namespace } = call;
-  return signUpload(secret, 'ticket', { owner, folder, fields, user, namespace, iat: now() }, seconds);
+  return signUpload(secret, 'ticket', { owner, folder, fields }, seconds);
 }
 
 /** Removes the references from a form. Returns their files and keys, or a refusal. */

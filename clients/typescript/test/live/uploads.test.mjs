@@ -9,8 +9,7 @@ import { join } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import express from 'express';
-import { configureUploads, diskStorage, http, live, refuse, uploadHandler } from 'waxwing-client';
-import { startApp, unusedAddress } from '../nodes.mjs';
+import { configureUploads, diskStorage, live, refuse, uploadHandler } from 'waxwing-client';
 import { answerOf, serve } from './calls.mjs';
 
 const HOUR_MS = 3_600_000;
@@ -22,9 +21,6 @@ const clear = () => rmSync(folder, { recursive: true, force: true });
 configureUploads({ storage });
 beforeEach(clear);
 after(clear);
-const cluster = await startApp('[[app]]\nname = "shop"\nnamespaces = ["default", "t-*"]');
-process.env.WAXWING_APP = cluster.variable.trim();
-after(cluster.stop);
 
 const definition = {
   uploads: { photo: { maxSize: 100, types: ['image/*'] }, other: { maxFiles: 2 } },
@@ -77,20 +73,6 @@ test('file stays until an event takes it', async (t) => {
   assert.deepEqual((await submit([reference])).response, SAVED);
   assert.deepEqual(readdirSync(join(folder, 'waxwing-uploads')), []);
   assert.equal((await submit([reference])).response.reason, 'bad_upload');
-});
-
-test('removed user stores no file', async () => {
-  const [ticket, other] = [await ticketOf('bob', { namespace: 't-1' }), await ticketOf('bob', { namespace: 't-2' })];
-  assert.equal((await post({ ticket })).status, 200);
-  await http().remove('bob', undefined, { namespace: 't-1' });
-  assert.deepEqual([(await post({ ticket })).reason, (await stored()).length], ['upload_forbidden', 1]);
-  assert.equal((await post({ ticket: other })).status, 200);
-});
-
-test('upload needs no reachable node', async (t) => {
-  process.env.WAXWING_URL = `https://${await unusedAddress()}`;
-  t.after(() => delete process.env.WAXWING_URL);
-  assert.equal((await post()).status, 200);
 });
 
 for (const field of ['form-0-photo', 'rows[0][photo]']) test(`${field} has the declared limits`, async () => {

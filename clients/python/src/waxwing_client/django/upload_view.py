@@ -9,7 +9,7 @@ import json
 import re
 import secrets
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from tempfile import SpooledTemporaryFile
 from typing import IO, Any
@@ -25,7 +25,6 @@ from django.urls import NoReverseMatch, reverse
 from django.views.decorators.http import require_POST
 
 from ..state import Refused
-from .client import client
 from .handler import View, _AllAliases, _exempt
 from .uploads import (
     LIFETIME,
@@ -82,9 +81,7 @@ def describe(call: Mapping[str, Any], limits: Mapping[str, Upload]) -> str:
     owner = owner_of(call)
     # In a common folder, one guest could use up the limit of all guests.
     folder = secrets.token_hex(16) if call["user"] is None else owner
-    content = {"owner": owner, "folder": folder, "fields": fields, "iat": int(time.time())}
-    content |= {"user": call["user"], "namespace": call.get("namespace")}
-    ticket = signing.dumps(content, salt=_TICKET_SALT)
+    ticket = signing.dumps({"owner": owner, "folder": folder, "fields": fields}, salt=_TICKET_SALT)
     return json.dumps({"url": url, "ticket": ticket, "fields": fields})
 
 
@@ -92,7 +89,7 @@ def describe(call: Mapping[str, Any], limits: Mapping[str, Upload]) -> str:
 @require_POST
 def _view(request: HttpRequest) -> JsonResponse:
     try:
-        return JsonResponse({"reference": receive(request, _is_removed)})
+        return JsonResponse({"reference": receive(request)})
     except Refused as error:
         status = _STATUS.get(str(error.code), 400)
         return JsonResponse({"reason": error.code, "message": str(error)}, status=status)
@@ -101,22 +98,12 @@ def _view(request: HttpRequest) -> JsonResponse:
 vars(_view)["_non_atomic_requests"] = _AllAliases()  # A slow upload must hold no transaction.
 
 
-def _is_removed(ticket: Mapping[str, Any]) -> bool:
-    """Only the nodes know the removals."""
-    if (user := ticket.get("user")) is None:
-        return False
-    times = {"iat": ticket["iat"], "exp": ticket["iat"] + LIFETIME}
-    return client()._refuses(user, ticket["namespace"], times)
-
-
-def receive(
-    request: HttpRequest, is_removed: Callable[[Mapping[str, Any]], bool] = lambda _: False
-) -> str:
+def receive(request: HttpRequest) -> str:
     """Check and store the file of a request. Return its reference, or raise `Refused`."""
     ticket = unsign(request.headers.get("x-upload-ticket", ""), _TICKET_SALT)
     field, name = request.GET.get("field", ""), request.GET.get("name", "")
     declared = ticket.get("fields", {})
-    if (limits := declared.get(declared_name(declared, field))) is None or is_removed(ticket):
+    if (limits := declared.get(declared_name(declared, field))) is None:
         raise Refused("upload_forbidden", "This page may not upload the file. Reload the page.")
     is_name = re.fullmatch(r"[^/\\\x00-\x1f\x7f-\x9f]+", name) and name not in (".", "..")
     if not is_name or len(name.encode()) > 255:

@@ -165,9 +165,6 @@ class Fake(Http):
         page = {"type": type, "client": f"page-{row.get('user', '')}"}
         return self._states.send(self._name_of(namespace), topic, row | page)
 
-    def _refuses(self, user: str, namespace: str | None, times: Mapping[str, int]) -> bool:
-        return False
-
     def _add_job(self, queue: str, row: dict[str, Any], namespace: str | None) -> int:
         self.jobs.append({"queue": queue, "namespace": namespace or "default", **row})
         self._all_jobs.append(self.jobs[-1])
