@@ -111,7 +111,7 @@ const FEW_TRACES: u64 = 4_096;
 
 /// Approximate size of an item without messages in a call.
 const TRACE_BYTES: usize = 256;
-/// The same for the key of an evicted message.
+/// Approximate size of an evicted key in a call.
 const KEY_BYTES: usize = 32;
 /// Memory of an item without messages, and of its topic.
 pub(super) const TRACE_MEMORY: u64 = 512;
@@ -362,17 +362,22 @@ impl Log {
 
     /// The items after a number, with about `bytes_max` bytes.
     pub fn after(&self, number: u64, bytes_max: usize) -> Items {
-        self.after_with_keys(number, number, bytes_max)
+        self.after_with_keys(number, |_| number, bytes_max)
     }
 
     /// Like `after`, for a copy that has the keys of evicted messages only up to `keys_upto`.
-    pub(super) fn after_with_keys(&self, number: u64, keys_upto: u64, bytes_max: usize) -> Items {
+    pub(super) fn after_with_keys(
+        &self,
+        number: u64,
+        keys_upto: impl Fn(&Topic) -> u64,
+        bytes_max: usize,
+    ) -> Items {
         let (mut items, mut bytes, cleared) = (Vec::<Item>::new(), 0, self.cleared_upto());
         let mut upto = self.upto.max(number);
         for (last, entry) in self.entries(number.max(cleared)) {
             let Some(mut item) = self.item(last, entry) else { continue };
             if let Some(topic) = entry.topic() {
-                item.keys = self.keys_before(topic, last, keys_upto);
+                item.keys = self.keys_before(topic, last, || keys_upto(topic));
             }
             bytes += item.keys.len() * KEY_BYTES;
             bytes += match &item.content {
@@ -491,10 +496,7 @@ impl<'a> LogContent<'a> {
     fn topic(self) -> Option<&'a Topic> {
         match self {
             Self::Batch(topic) => Some(topic),
-            Self::Trace(item) => match &item.content {
-                Content::Evicted(topic) => Some(topic),
-                Content::Batch(_) | Content::Deletion(_) => None,
-            },
+            Self::Trace(item) => item.topic(),
         }
     }
 }
@@ -516,6 +518,17 @@ pub struct Item {
     /// Only on the way to a copy, for the oldest item of a topic: the keys of evicted messages.
     pub keys: Vec<KeyUse>,
     pub content: Content,
+}
+
+impl Item {
+    /// `None` for a deletion.
+    pub(super) fn topic(&self) -> Option<&Topic> {
+        match &self.content {
+            Content::Batch(batch) => Some(batch.topic()),
+            Content::Evicted(topic) => Some(topic),
+            Content::Deletion(_) => None,
+        }
+    }
 }
 
 #[derive(Debug, Clone)]

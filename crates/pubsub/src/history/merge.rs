@@ -277,9 +277,21 @@ fn best_versions(parts: Vec<LogPart>, answers: &Answers) -> BTreeMap<Start, LogP
         // A node that has not answered may have the copy that counts. Of an old start, no read
         // reports that.
         let is_served = !answers.is_outdated(&part) || !answers.is_incomplete || part.is_old;
-        if is_served && logs.get(&part.start).is_none_or(|log| rank(log) < rank(&part)) {
-            logs.insert(part.start, part);
+        if !is_served {
+            continue;
         }
+        if let Some(mut other) = logs.remove(&part.start) {
+            if rank(&part) <= rank(&other) {
+                std::mem::swap(&mut part, &mut other);
+            }
+            // A restored copy lacks the keys of evicted messages, and a new one can lack some.
+            if other.items.keys.len() > part.items.keys.len() {
+                let floor = part.items.floor;
+                part.items.keys.retain(|used| used.first > floor);
+                part.items.keys.extend(other.items.keys.iter().filter(|used| used.first <= floor));
+            }
+        }
+        logs.insert(part.start, part);
     }
     logs
 }

@@ -1,8 +1,9 @@
 //! The progress of a copy on another node.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
-use waxwing_base::types::Time;
+use waxwing_base::types::{Time, Topic};
 
 use super::Part;
 use crate::history::log::Log;
@@ -22,11 +23,13 @@ pub struct Cursor {
     pub upto: u64,
     /// The last part had everything that the log had.
     pub has_all: bool,
-    /// The end of the last part that had everything.
-    all_upto: u64,
+    /// The end of the last part.
+    sent_upto: u64,
     /// The other node has the keys of all evicted messages up to this number. They travel with the
-    /// oldest item of their topic, so this number rises only when the copy has had everything.
+    /// oldest item of their topic, so this number rises only after a part reaches the log's end.
     keys_upto: u64,
+    /// Until then, the last such key that was sent of each topic.
+    sent_keys: HashMap<Topic, u64>,
     /// When the copy last got a part. `None` if that is unknown.
     continued: Option<Time>,
 }
@@ -43,15 +46,22 @@ impl Cursor {
         if is_late && self.upto < log.floor() {
             *self = Self::at(0);
         }
-        if self.upto >= self.all_upto {
-            self.keys_upto = self.all_upto;
+        let has_arrived = self.upto >= self.sent_upto;
+        if has_arrived && self.has_all {
+            self.keys_upto = self.sent_upto;
+        }
+        if !has_arrived || self.has_all {
+            self.sent_keys = HashMap::new();
         }
         self.continued = Some(now);
-        let items = log.after_with_keys(self.upto, self.keys_upto.min(self.upto), bytes_max);
-        self.has_all = items.upto >= log.upto();
-        if self.has_all {
-            self.all_upto = items.upto;
+        let keys_upto = |topic: &Topic| *self.sent_keys.get(topic).unwrap_or(&self.keys_upto);
+        let items = log.after_with_keys(self.upto, |it| keys_upto(it).min(self.upto), bytes_max);
+        for item in &items.items {
+            if let Some((used, topic)) = item.keys.last().zip(item.topic()) {
+                self.sent_keys.insert(topic.clone(), used.first);
+            }
         }
+        (self.has_all, self.sent_upto) = (items.upto >= log.upto(), items.upto);
         Part { after: self.upto, items, generation: None, ended_at: None }
     }
 }
@@ -94,6 +104,24 @@ mod tests {
         assert_eq!(Vec::from_iter(numbers(&kept)), [1, 4, 6, 7, 8]);
         assert_eq!(Vec::from_iter(numbers(&gone)), [2, 5]);
         assert_eq!(sent, 4);
+    }
+
+    /// The topic evicts a message after each part, so each part begins with its oldest item.
+    #[test]
+    fn copy_of_busy_topic_receives_no_key_again() {
+        let (origin, topic) = (origin(7), topic("default", "busy"));
+        let (mut log, mut cursor, mut sent) = (Log::new(origin.start()), Cursor::at(0), Vec::new());
+        for number in 1..=30 {
+            let mut batch = batch(&origin, &topic, (number, 1), 0, 10);
+            batch.set_key(OnceKey::from_bits(number), None);
+            log.append(&batch, None, Keep { messages: 5, ..Keep::DEFAULT }, Time::ZERO);
+            if number >= 20 {
+                let items = cursor.part(&log, 1, Time::ZERO).items;
+                sent.extend(items.items.iter().flat_map(|item| &item.keys).map(|used| used.first));
+                cursor.upto = items.upto;
+            }
+        }
+        assert_eq!(sent, Vec::from_iter(1..=25));
     }
 
     /// The log has forgotten a topic whose last message was later than all others.

@@ -64,12 +64,18 @@ impl Log {
     }
 
     /// The newest evicted keys after a number, if `last` belongs to the topic's oldest item.
-    pub(super) fn keys_before(&self, topic: &Topic, last: u64, after: u64) -> Vec<KeyUse> {
+    pub(super) fn keys_before(
+        &self,
+        topic: &Topic,
+        last: u64,
+        after: impl FnOnce() -> u64,
+    ) -> Vec<KeyUse> {
         let Some(keys) = self.evicted_keys.of(topic) else { return Vec::new() };
         let oldest = self.topics.get(topic).and_then(|log| log.batches.front());
         if oldest.is_some_and(|oldest| oldest.last != last) {
             return Vec::new();
         }
+        let after = after();
         let first = keys.partition_point(|used| used.first <= after);
         keys.range(first.max(keys.len().saturating_sub(COPIED_MAX))..).copied().collect()
     }
