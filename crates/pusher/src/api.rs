@@ -54,6 +54,20 @@ pub enum ApiRequest {
     },
 }
 
+impl ApiRequest {
+    /// Whether the answer lists or counts users.
+    pub fn reads_presence(&self) -> bool {
+        match self {
+            Self::Trigger(Event { attributes, .. })
+            | Self::Channels { attributes, .. }
+            | Self::Channel { attributes, .. } => attributes.user_count,
+            Self::Batch(events) => events.iter().any(|event| event.attributes.user_count),
+            Self::Users { .. } => true,
+            Self::Connections | Self::Terminate { .. } => false,
+        }
+    }
+}
+
 #[derive(Debug, PartialEq, Eq)]
 pub struct Event {
     pub name: String,

@@ -107,8 +107,14 @@ impl PusherApi<'_> {
                 }
             })?;
         let request = request.decode(&body)?;
-        if !self.deps.broker.is_ready() {
-            let ready = tokio::time::timeout(limits.handshake, self.deps.broker.until_ready());
+        let (broker, reads_presence) = (&self.deps.broker, request.reads_presence());
+        if !broker.is_ready() || reads_presence {
+            let ready = tokio::time::timeout(limits.handshake, async {
+                broker.until_ready().await;
+                if reads_presence {
+                    broker.until_presences_known().await;
+                }
+            });
             ready.await.map_err(|_| ApiError(503, "this node is not ready; try again".into()))?;
         }
         match request {
@@ -229,7 +235,6 @@ impl PusherApi<'_> {
         let (wanted, topic, mut answer) =
             (wanted.of_channel(channel), self.topic(channel)?, json!({}));
         if wanted.user_count {
-            broker.until_presences_known().await;
             answer["user_count"] = broker.presence_count(&self.auth, channel)?.keys.into();
         }
         if wanted.subscription_count {
@@ -251,7 +256,6 @@ impl PusherApi<'_> {
     }
 
     async fn users(&self, channel: &str) -> Result<Value, Refusal> {
-        self.deps.broker.until_presences_known().await;
         self.deps.router.fetch_presences(&self.topic(channel)?).await;
         let (mut users, mut query) = (Vec::new(), Query::default());
         loop {
