@@ -43,7 +43,7 @@ The change is the difference from the upstream main. If there is none, it is the
 --full. --continue also repeats the gate if any file has changed. It repeats no finished sweep.
 
 Without an option, slow steps follow the gate, and none starts after 50 minutes. The summary lists
-the remaining ones, and the next run continues with them.
+the remaining ones.
 
 Named steps run in this folder, and check WAXWING_BIN if it is set. The other runs of a clone copy
 its files to ~/.cache/waxwing-ci/checkout, which keeps its builds. So you can edit during a run. You

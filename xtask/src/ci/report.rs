@@ -44,7 +44,7 @@ impl Verdict {
             Self::NotRun => "not run",
             Self::Failed => "FAILED",
             Self::Blocked => "not run (a step that it needs has failed)",
-            Self::Late => "not run (no time was left; run `.ci/run` again)",
+            Self::Late => "not run (no time was left; run it by name)",
         }
     }
 }

@@ -38,11 +38,11 @@ pub(crate) fn schedule(
     thread::scope(|scope| {
         for _ in steps {
             let mut are_lanes_reserved = false;
-            let is_gate_open =
+            let has_pending_gate_steps =
                 steps.iter().zip(&outcomes).any(|it| it.0.when == When::Gate && it.1.is_none());
             for (index, step) in steps.iter().enumerate() {
                 let last_start = last_start.filter(|_| step.when != When::Gate);
-                if last_start.is_some() && is_gate_open {
+                if last_start.is_some() && has_pending_gate_steps {
                     continue;
                 }
                 let needs =
