@@ -210,7 +210,8 @@ def test_only_own_unfinished_job_is_cancelled(project: Project, is_fake: bool) -
     if is_fake:
         fake.jobs[1]["status"] = "done"
     else:
-        project.postgres.sql(f"UPDATE waxwing.jobs SET status = 'done' WHERE id = {ended}")
+        done = "status = 'done', due = now() + '24 h'"  # A node deletes it when it is due.
+        project.postgres.sql(f"UPDATE waxwing.jobs SET {done} WHERE id = {ended}")
 
     def refusal(id: int, namespace: str) -> str:
         with pytest.raises(WaxwingError) as error:
