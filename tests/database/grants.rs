@@ -31,7 +31,7 @@ async fn watch_needs_every_namespace_of_its_template() {
     shop.run("SELECT waxwing.unwatch('orders', 't')").await;
     for (template, expected) in [
         ("{team}", ["WX403", "all of *"]),
-        ("team{team}", ["WX403", "--grant shop"]),
+        ("team{team}", ["WX403", "--grant shop --namespaces 'team-*,my_shop,team*'"]),
         ("team-*{team}", ["WX400", "is invalid"]),
         ("team-{tenant}", ["WX400", "no column 'tenant'"]),
     ] {
@@ -52,10 +52,8 @@ async fn role_reaches_only_its_namespaces() {
             let select = |namespace| format!("SELECT waxwing.{call}, namespace => '{namespace}')");
             session.run(&select("team-1")).await;
             for namespace in ["blog", "default", "team", "my-shop"] {
-                assert_contains(
-                    session.error(&select(namespace)).await,
-                    &["WX403", "--grant shop"],
-                );
+                let grant = format!("--grant shop --namespaces 'team-*,my_shop,{namespace}'");
+                assert_contains(session.error(&select(namespace)).await, &["WX403", &grant]);
             }
         }
     }

@@ -155,8 +155,7 @@ BEGIN
     WHERE pg_has_role(caller, r.oid, 'USAGE') AND waxwing._matches(wanted, pattern)
   ) THEN
     PERFORM waxwing._refuse(403, format('the role %I may not use all of %s', caller, wanted),
-      format('name another namespace, or run: waxwing database migrate --grant %s --namespaces %L',
-        caller, wanted));
+      waxwing._grant_hint(caller, wanted));
   END IF;
   RETURN template;
 END $$;

@@ -345,6 +345,14 @@ CREATE OR REPLACE FUNCTION waxwing._caller() RETURNS name LANGUAGE sql STABLE AS
   SELECT coalesce(nullif(current_setting('role'), 'none')::name, session_user)
 $$;
 
+-- A grant replaces the role's patterns, so the command in this hint repeats them.
+CREATE OR REPLACE FUNCTION waxwing._grant_hint(caller name, wanted text) RETURNS text
+LANGUAGE sql STABLE AS $$
+  SELECT format(
+    'name another namespace, or run: waxwing database migrate --grant %s --namespaces %L', caller,
+    array_to_string((SELECT namespaces FROM waxwing.grants WHERE role = caller) || wanted, ','))
+$$;
+
 -- Returns the namespace, or the caller's default for NULL, if the caller may use it.
 CREATE OR REPLACE FUNCTION waxwing._granted(wanted text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
@@ -367,8 +375,7 @@ BEGIN
   PERFORM waxwing._check_name('namespace', wanted);
   IF NOT EXISTS (SELECT FROM unnest(patterns) p WHERE waxwing._matches(wanted, p)) THEN
     PERFORM waxwing._refuse(403, format('the role %I may not use the namespace %s', caller, wanted),
-      format('name another namespace, or run: waxwing database migrate --grant %s --namespaces %s',
-        caller, wanted));
+      waxwing._grant_hint(caller, wanted));
   END IF;
   RETURN wanted;
 END $$;
