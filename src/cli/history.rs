@@ -53,8 +53,8 @@ pub struct HistoryArgs {
     #[arg(required = true)]
     topic: Option<String>,
     /// Only messages since a time, or since an age such as 5m, or after the position of an earlier
-    /// list. Default: the newest messages.
-    #[arg(long, value_name = "SINCE", value_parser = since)]
+    /// list. `latest` shows the newest message. Default: the newest messages.
+    #[arg(long, value_name = "SINCE", value_parser = since_or_latest)]
     since: Option<String>,
     /// Maximum number of messages.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
@@ -93,6 +93,11 @@ pub(super) fn since(text: &str) -> Result<String, String> {
         return Ok(text.to_owned());
     }
     Err("must be an age such as 5m, a time such as 2026-01-31T12:00:00Z, a number of messages, or a position".to_owned())
+}
+
+/// Only a read accepts `latest`. A subscriber receives the latest value without asking.
+fn since_or_latest(text: &str) -> Result<String, String> {
+    if text == "latest" { Ok(text.to_owned()) } else { since(text) }
 }
 
 pub(super) async fn run(args: HistoryArgs, globals: &Globals) -> anyhow::Result<()> {

@@ -100,6 +100,7 @@ fn valid_arguments_are_accepted_and_others_rejected() {
         ("why 42 room:7 room:8", false),
         ("why", false),
         ("history room:1 --since 2026-01-31T12:00:00Z --limit 20", true),
+        ("history room:1 --since latest", true),
         ("history room:1 --since yesterday", false),
         ("history", false),
         ("history delete room:1 01X", true),
