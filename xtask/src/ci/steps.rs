@@ -243,7 +243,7 @@ pub(crate) const STEPS: &[CiStep] = &[
         .needs(WITH_LATEST)
         .node_client(Read),
     check("gateways", "the gateways in Rust and Go through a drain and a kill", gateways)
-        .if_changed("scripts/checks/gateways.mjs examples/go-gateway/ examples/rust-gateway/src/")
+        .if_changed(GATEWAYS)
         .needs(&["rust-gateway", "build", "npm"]),
     check("overlap", "deployments that overlap, under load", || {
         python("scripts/checks/overlap.py")
@@ -285,6 +285,9 @@ const WITH_LATEST: &[&str] = &["latest-program", "build", "pip", "npm"];
 // Script paths that are too long for the table. A change of a client runs the contract too.
 const CONTRACT: &str =
     "scripts/checks/contract.py scripts/checks/client_contract/ clients/ crates/client/";
+// Only the gateway builds the Rust client without the features that the workspace adds.
+const GATEWAYS: &str =
+    "scripts/checks/gateways.mjs examples/go-gateway/ examples/rust-gateway/src/ crates/client/";
 const RAILS: &str = "scripts/checks/rails_ scripts/checks/frameworks/rails/ crates/cable/ \
     clients/ruby/lib/ clients/ruby/test/rails/ clients/ruby/test/cable/ scripts/checks/debian13.py \
     docs/recipes/rails.md";

@@ -20,7 +20,7 @@ fn gate_adds_only_steps_of_changed_scripts() {
         ("crates/router/src/lib.rs", false, ""),
         ("Cargo.lock", false, ""),
         ("clients/python/pyproject.toml", false, "contract"),
-        ("crates/client/src/lib.rs", false, "contract"),
+        ("crates/client/src/lib.rs", false, "rust-gateway contract gateways"),
         ("scripts/checks/upgrade.py", false, "latest-program upgrade"),
         ("scripts/checks/upgrade.py", true, ""),
     ] {
