@@ -584,8 +584,9 @@ fn platforms() -> Result<()> {
         let mut cargo = command("cargo check --workspace --all-targets --locked --target");
         cargo.arg(platform).env("CARGO_TARGET_DIR", lint_target());
         cargo.env("RUSTC_WRAPPER", root().join("scripts/checks/rustc-without-sdk.sh"));
-        // A check links nothing, so it needs no C compiler for the target.
-        cargo.envs([("TARGET_CC", "true"), ("TARGET_AR", "true"), ("SDKROOT", "/")]).run()?;
+        // A check links nothing, so it needs no compiler or archiver for the target.
+        cargo.envs(["TARGET_CC", "TARGET_CXX", "TARGET_AR"].map(|tool| (tool, "true")));
+        cargo.env("SDKROOT", "/").run()?;
         result = Ok(());
     }
     result
