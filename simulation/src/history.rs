@@ -251,7 +251,7 @@ impl Simulation {
             Fault::Pause | Fault::Isolate | Fault::ClockJump => (TroubleKind::CutOff, vec![node]),
             Fault::OneWay | Fault::Cut => (TroubleKind::OneWay, vec![node, other]),
             Fault::PowerCut | Fault::DrainAll => (TroubleKind::Outage, all.clone()),
-            Fault::PauseAndKill => (TroubleKind::Double, vec![node, other]),
+            Fault::PauseAndKill => (TroubleKind::PausedAndAway, vec![node, other]),
             // The others refuse the node, so it starts alone.
             Fault::WrongClock => (TroubleKind::Several, all.clone()),
             Fault::LateNode | Fault::NoRules => (TroubleKind::Double, all.clone()),

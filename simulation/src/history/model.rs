@@ -35,6 +35,8 @@ pub(super) enum TroubleKind {
     Outage,
     /// A log and its copy can be missing together.
     Double,
+    /// Like `Double`: one node is frozen while another one is killed. No repeat may get through.
+    PausedAndAway,
     /// Any troubles follow each other without a recovery.
     Several,
     /// The nodes forget deletions, so a node that has missed one drops its messages.
@@ -218,8 +220,12 @@ impl Judge<'_> {
         self.during(time).any(|it| it.kind == kind)
     }
 
-    fn has_several(&self, time: RangeInclusive<u64>) -> bool {
+    fn allows_repeats(&self, time: RangeInclusive<u64>) -> bool {
         self.has(TroubleKind::Double, time.clone()) || self.has(TroubleKind::Several, time)
+    }
+
+    fn has_several(&self, time: RangeInclusive<u64>) -> bool {
+        self.allows_repeats(time.clone()) || self.has(TroubleKind::PausedAndAway, time)
     }
 
     /// "Duplicates and needless reports are then possible."
@@ -336,8 +342,9 @@ impl Judge<'_> {
                 }
                 Event::Message(number) if !received.insert(*number) => {
                     let text = format!("repeat of {} at {at}", self.describe(*number));
-                    self.count(since_publish(*number), text)
-                        .filter(|_| !self.may_repeat(*number, *at))
+                    let is_allowed = self.allows_repeats(since_publish(*number))
+                        || self.may_repeat(*number, *at);
+                    (!is_allowed).then_some(Finding::Counted(text))
                 }
                 Event::Message(number) => {
                     // After several troubles, `check_end` judges whether a message has arrived.
